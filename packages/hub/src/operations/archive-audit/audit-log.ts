@@ -1,4 +1,8 @@
-/** What operators do with the tree of the audit log: export it, and reset the hosts after a restore. */
+/**
+ * The operator routes for the audit log: search, export, archive and reset. The log is a Merkle tree whose leaves are
+ * the records. An audit checkpoint is the hub's signature over the tree, with which hosts detect a rewritten log. An
+ * audit reset, signed with the offline hub root, allows hosts to accept a log that has changed, as after a restore.
+ */
 
 import { subtreesOf, verifyAuditReset } from '@rollcall/core/audit';
 import { encodeBase64url, equalBytes } from '@rollcall/core/bytes';
@@ -21,6 +25,7 @@ import { confirmArchive, planArchive } from './archive.ts';
 /** A search without an index reads this many audit records at a time. */
 const AUDIT_SEARCH_RECORDS = 10_000;
 
+/** Registers the audit routes of the operator API. */
 export function registerAuditRoutes(on: OperatorRegister, hub: Using<'keys' | 'audit'>): void {
   on(routes.listAudit, async ({ query }) => {
     const { size: archived, swept } = await readArchiveMark(hub.db, hub.vault);
@@ -37,7 +42,11 @@ export function registerAuditRoutes(on: OperatorRegister, hub: Using<'keys' | 'a
   on(routes.resetAudit, async ({ body, actor }) => resetAudit(hub, body.reset, actor));
 }
 
-/** `after`: the number of records that an export omits. */
+/**
+ * Returns the current audit checkpoint, for an export that omits the first `after` records. The result includes the
+ * subtree hashes that stand in for those records. Throws `audit_checkpoint_unavailable`, or `not_found` if the hub has
+ * no hashes for `after`.
+ */
 export async function showAuditCheckpoint(hub: Using<'audit'>, after = 0): Promise<AuditCheckpointAnswer> {
   await hub.auditCheckpoints.refresh();
   const { signed } = hub.auditCheckpoints;
@@ -60,14 +69,21 @@ export async function showAuditCheckpoint(hub: Using<'audit'>, after = 0): Promi
   };
 }
 
-/** The leaves that the database still has, among the next page of sequence numbers. */
+/**
+ * Returns the leaves of the records after number `after`, up to `upTo` and at most one page. Records that the database
+ * no longer contains are omitted.
+ */
 export async function listAuditLeaves({ db }: Basics, after: number, upTo: number): Promise<string[]> {
   const end = Math.min(upTo, after + limits.auditPageRecords);
   const query = db.selectFrom('audit').selectAll().where('seq', '>', after).where('seq', '<=', end);
   return (await query.orderBy('seq').execute()).map(leafOf);
 }
 
-/** Hosts verify the reset themselves. The hub checks it too, because a reset to another log would raise every alarm. */
+/**
+ * Stores a signed audit reset for delivery to hosts, and returns the number of records that it covers. Throws
+ * `audit_reset_invalid` if the reset does not match this log. Hosts verify the reset themselves, but the hub checks it
+ * too, because a reset for a different log would raise an alarm on every host.
+ */
 export async function resetAudit(hub: Using<'keys'>, text: string, actor: Actor): Promise<{ size: number }> {
   const { size, root, signedAtMs } = verifyAuditReset(text, hub.identity.hubTrust.root);
   await transact(hub.db, async (tx) => {
@@ -82,7 +98,11 @@ export async function resetAudit(hub: Using<'keys'>, text: string, actor: Actor)
   return { size };
 }
 
-/** `GET /v1/audit`. Only the target has an index, so other filters read the log in parts and let heartbeats run between. */
+/**
+ * Returns one page of the audit records that match `query`, for `GET /v1/audit`. Only the target column has an index,
+ * so a search without a target reads the log in parts, and lets heartbeats run between them. `swept` is the record
+ * number up to which archived records have been deleted.
+ */
 export async function searchAudit(
   { db, clock }: { readonly db: Db; readonly clock: Pick<Clock, 'sleep'> },
   query: AuditQuery,
@@ -99,7 +119,7 @@ export async function searchAudit(
     if (high - low < end - first) await clock.sleep(0);
     let from = low;
     let beforeSeq = high;
-    // Few records up to `swept` remain, so they are one part.
+    // Few records up to `swept` remain, so that whole range is read as one part.
     if (query.order === 'newest') from = high = high <= swept + 1 ? low : Math.max(low, high - size);
     else beforeSeq = low = Math.min(high, Math.max(low + size, swept + 1));
     records.push(...(await listAudit(db, from - 1, limit - records.length, { ...query, sinceMs, beforeSeq })));

@@ -1,4 +1,7 @@
-/** Writes backups: for `hub backup`, before a schema migration, and as the checkpoint. */
+/**
+ * Writes encrypted backups of the hub's database. It is used by `rollcall hub backup`, before a schema migration, and
+ * for the checkpoint, which is a recent copy that the hub writes automatically.
+ */
 import { dirname, join } from 'node:path';
 import { RollcallError } from '@rollcall/core/errors';
 import { parseHubRootFile } from '@rollcall/core/keys';
@@ -31,10 +34,16 @@ export interface HubStorage extends BackupKeys, DatabaseOptions {
   readonly clock: Clock;
 }
 
-/** Releases would make every checkpoint large, and the operator can upload them again. */
+/**
+ * The tables that backups omit. Uploaded agent releases would make every checkpoint large, and the operator can upload
+ * them again.
+ */
 const RELEASES = ['releases', 'release_pieces'];
 
-/** `auditRecords`: how many of the newest audit records to include. */
+/**
+ * Writes a backup of a consistent snapshot to `file`, and returns its size. Includes only the newest `auditRecords`
+ * audit records. Throws if the key-encryption key does not belong to the database.
+ */
 export async function backUp(storage: HubStorage, file: string, auditRecords = Infinity): Promise<BackupSize> {
   const { paths, vault, clock } = storage;
   const hubRoot = await readHubRoot(paths.hubRoot);
@@ -47,7 +56,10 @@ export async function backUp(storage: HubStorage, file: string, auditRecords = I
   });
 }
 
-/** Omits invalid content. A backup may run as root, and the hub's user could link this file to one of root's secrets. */
+/**
+ * Returns the content of the hub-root file, or `null` if the file is missing or invalid. Invalid content is omitted
+ * because a backup may run as root, and the hub's user could link this file to one of root's secrets.
+ */
 async function readHubRoot(file: string): Promise<string | null> {
   if (!(await existsAsync(file))) return null;
   const text = String(await readRange(file, 0, limits.configFileMaxBytes));
@@ -59,7 +71,10 @@ async function readHubRoot(file: string): Promise<string | null> {
   }
 }
 
-/** Leaves the schema unchanged if the backup fails. */
+/**
+ * Brings the database schema up to date, and first saves a copy of the data if a migration is needed. If that fails,
+ * the function throws and leaves the schema unchanged.
+ */
 export async function backUpAndMigrate(
   storage: HubStorage,
   db: Db,
@@ -82,7 +97,11 @@ export async function backUpAndMigrate(
   await migrate(db, known);
 }
 
-/** Someone who can edit the database can lower its schema version, but not the version in the checkpoint. */
+/**
+ * Marks the existing secrets as coming from a release in which unverified items only warn, so that the upgrade does not
+ * stop their rotations. It does so only if the checkpoint confirms the old schema version. An attacker who can edit the
+ * database can lower its schema version, but not the version in the checkpoint.
+ */
 async function keepWarnings(storage: HubStorage, db: Db, log: Log): Promise<void> {
   const { paths, vault } = storage;
   const checkpoint = await readBackupFile(paths.checkpoint, storage).catch(() => undefined);
@@ -98,6 +117,10 @@ async function keepWarnings(storage: HubStorage, db: Db, log: Log): Promise<void
   });
 }
 
+/**
+ * Returns how far the database has advanced: its schema version, its epoch (which increases after a restore), and its
+ * latest audit and change numbers. Throws `database_not_converted` if the database has no schema version.
+ */
 export async function readPosition(db: Db, vault: Vault): Promise<Position> {
   const schema = await readSchemaVersion(db);
   if (schema === 0) throw new RollcallError('database_not_converted');

@@ -1,6 +1,7 @@
 /**
- * Keeps a recent copy of the database next to the trust record. With it, a restore recovers the hosts and keys that are
- * newer than the backup (docs/design/trust-record.md#backups).
+ * The background loop that maintains the checkpoint, a recent encrypted copy of the hub's database. It is stored next
+ * to the trust record, the file outside the database that records evictions and other trust changes. A restore uses the
+ * checkpoint to recover hosts and keys that are newer than the backup (docs/design/trust-record.md#backups).
  */
 import { isDeepStrictEqual } from 'node:util';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
@@ -20,19 +21,26 @@ export const CHECKPOINT_MAX_WAIT_MS = 60_000;
 export const CHECKPOINT_TIMEOUT_MS = 300_000;
 
 export interface Checkpoints {
-  /** Why the checkpoint is out of date, as an error code; `null` if the last attempt succeeded. */
+  /**
+   * Returns why the checkpoint is out of date, as an error code or `timeout`, or `null` if the last attempt succeeded.
+   */
   failure(): string | null;
-  /** Writes the last checkpoint. */
+  /** Stops the loop, and resolves after it has updated the checkpoint one last time. */
   stop(): Promise<void>;
 }
 
 /** The checkpoint that the hub last wrote or read. */
 interface Written {
   readonly position: Position;
+  /** A stamp of the file, which shows whether something else has replaced or deleted it. */
   readonly stamp: string;
 }
 
-/** `previous`: the writer from before a failover. Its last write may hang, and must not replace a newer checkpoint. */
+/**
+ * Starts the loop that updates the checkpoint. Failures are logged and retried. `previous` is the loop from before a
+ * failover. The new loop waits for it to stop, because its last write may hang, and must not replace a newer
+ * checkpoint.
+ */
 export function keepCheckpoint(hub: Caches, storage: HubStorage, previous?: Checkpoints): Checkpoints {
   const { clock } = storage;
   const stopping = new AbortController();
@@ -81,8 +89,12 @@ export function keepCheckpoint(hub: Caches, storage: HubStorage, previous?: Chec
 }
 
 /**
- * Never replaces the checkpoint with data that is known to be old or corrupt, because a restore is then likely to need it.
+ * Writes the checkpoint if the database has changed or the file was replaced, and returns what the file now contains.
  * Pass the result of the last call as `known`, which saves reading the file.
+ *
+ * Never replaces the checkpoint with data that is known to be old or corrupt, because a restore is then likely to need
+ * it. Returns `known` if the hub has a problem with its trust record, and throws `store_unreadable` if rows are
+ * damaged.
  */
 export async function updateCheckpoint(
   hub: Caches,
@@ -96,7 +108,7 @@ export async function updateCheckpoint(
   const isKnown = known?.stamp === stamp;
   if (isKnown && known.position.audit === audit && known.position.changes === changes) return known;
   if (!isKnown) {
-    // A volume that was mounted just now may also have a trust record that is newer than the database.
+    // The file may be on a newly mounted volume, whose trust record may also be newer than the database.
     await (hub.trust.writeFailure === null ? hub.trust.repairFile() : hub.trust.save());
     if (hub.trust.problem !== null) return known;
   }

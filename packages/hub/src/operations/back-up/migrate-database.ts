@@ -1,6 +1,7 @@
 /**
- * `hub migrate-database`: moves the data from SQLite to PostgreSQL. The SQLite file loses its name before PostgreSQL
- * commits, so no crash leaves two databases that a hub would use. Repeating the command completes an interrupted move.
+ * Implements `rollcall hub migrate-database`, which moves a stopped hub's data from SQLite to PostgreSQL. It copies and
+ * verifies all rows in one transaction, and renames the SQLite file before PostgreSQL commits, so that no crash leaves
+ * two databases that a hub would use. Repeating the command completes an interrupted move.
  */
 import { createHash } from 'node:crypto';
 import { encodeHex } from '@rollcall/core/bytes';
@@ -28,6 +29,11 @@ type Storage = HubStorage & { readonly database: string };
 
 const ACTION = 'hub.database_migrated';
 
+/**
+ * Moves the data to PostgreSQL, and keeps the SQLite file under a new name. Throws `database_in_use` if a hub is
+ * running, `database_not_empty` if the target already has tables, `schema_newer`, `database_copy_differs`, or an error
+ * of `assertSqliteExists`.
+ */
 export async function migrateDatabase(storage: Storage): Promise<MigrationResult> {
   const { paths, database } = storage;
   if (!exists(paths.migratingDatabase)) assertSqliteExists(paths);
@@ -46,6 +52,10 @@ export async function migrateDatabase(storage: Storage): Promise<MigrationResult
   }
 }
 
+/**
+ * Throws unless the SQLite database exists: `database_migrating` if a move was interrupted, `database_migrated` if it
+ * was completed, and otherwise `hub_missing`.
+ */
 export function assertSqliteExists({ dir, database, migratingDatabase, migratedDatabase }: HubPaths): void {
   if (exists(database)) return;
   if (exists(migratingDatabase)) throw new RollcallError('database_migrating', { dir });
@@ -65,7 +75,10 @@ async function move(storage: Storage, target: Tx): Promise<void> {
   if (!isResumed) await moveFile(paths.database, paths.migratingDatabase);
 }
 
-/** Keeps the epoch and the change numbers, so hosts and the trust record see only a restart. */
+/**
+ * Copies all rows, and verifies the copy. Keeps the epoch and the change numbers, so that hosts and the trust record
+ * see only a restart, and not a restore.
+ */
 async function copy({ vault, clock }: Storage, source: Tx, target: Tx): Promise<void> {
   const position = await readPosition(source, vault);
   if (position.schema > schemaVersion)
@@ -79,7 +92,10 @@ async function copy({ vault, clock }: Storage, source: Tx, target: Tx): Promise<
   await auditChange({ clock }, target, hubActor, ACTION, 'hub');
 }
 
-/** A hub may have used the copy since, so the rows cannot be compared. */
+/**
+ * Returns whether an interrupted run has already committed the copy, judging by its audit record. The rows cannot be
+ * compared, because a hub may have used the copy since.
+ */
 async function isCopied({ vault }: Storage, source: Tx, target: Tx): Promise<boolean> {
   if ((await findKekFingerprint(target)) !== vault.fingerprint) return false;
   const seq = (await readPosition(source, vault)).audit + 1;
@@ -87,7 +103,10 @@ async function isCopied({ vault }: Storage, source: Tx, target: Tx): Promise<boo
   return record?.action === ACTION;
 }
 
-/** Adds up the digests of the rows, because the two databases return them in different orders. */
+/**
+ * Returns a checksum for each table. It is the sum of the rows' digests, because the two databases return rows in
+ * different orders.
+ */
 async function digestTables(tx: Tx): Promise<ReadonlyMap<string, bigint>> {
   const sums = new Map<string, bigint>();
   for await (const { table, rows } of readTables(tx)) {

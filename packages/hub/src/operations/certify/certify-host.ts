@@ -1,6 +1,8 @@
 /**
- * `POST /v1/challenge` and `POST /v1/certificates`: issues a certificate to a host that proves its pinned key. Other
- * credentials are not enough, and neither is a key from first use that no operator has confirmed.
+ * Handles `POST /v1/challenge` and `POST /v1/certificates`, with which a host obtains a certificate. The host asks for
+ * a challenge that only the holder of its pinned key (the public key that the hub has recorded for it) can answer, and
+ * sends the answer with a certificate request. Other credentials are not enough, and neither is a key that was pinned
+ * on first use and that no operator has confirmed.
  */
 import { encodeBase64url } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
@@ -33,25 +35,37 @@ import {
   type VerifiedDraft,
 } from './issue-host-certificate.ts';
 
-/** Another replica may have just pinned a new key. All waiting requests share one query, whichever host they name. */
+/** Returns a challenge for the host. The response looks the same whether or not the host exists. */
 export async function receiveChallengeRequest(
   hub: Using<'keys' | 'replicas'>,
   body: ChallengeBody,
 ): Promise<ChallengeAnswer> {
+  // Another replica may have just pinned a new key. All waiting requests share one query, whichever host they are for.
   if (hub.replicas.others().length > 0) await hub.registry.catchUp();
   await hub.registry.load([body.host]);
   const entry = hub.registry.get(body.host);
-  // A query that finds no row is faster, so the hub reads another host's key for a host without a pin.
+  // A query that finds no row is faster, which would reveal that the host has no pin. So the hub then reads another
+  // host's key.
   const key = await hub.registry.readPinnedKey(entry?.pinState === 'pinned' ? entry : hub.registry.anyPinned());
-  return { challenge: (await hub.challenges.issueAsync(askedOf(hub, body, key))) as ChallengeAnswer['challenge'] };
+  return {
+    challenge: (await hub.challenges.issueAsync(describeChallenge(hub, body, key))) as ChallengeAnswer['challenge'],
+  };
 }
 
+/** Returns a challenge like `receiveChallengeRequest`, but synchronously and for a `key` that the caller supplies. */
 export function challengeHost(hub: Using<'keys'>, body: ChallengeBody, key?: Uint8Array): ChallengeAnswer {
-  return { challenge: hub.challenges.issue(askedOf(hub, body, key)) as ChallengeAnswer['challenge'] };
+  return { challenge: hub.challenges.issue(describeChallenge(hub, body, key)) as ChallengeAnswer['challenge'] };
 }
 
-/** The caller is unauthenticated, so treat known and unknown hosts alike. Ignores `key` unless it is the host's pin. */
-function askedOf(hub: Using<'keys'>, { host, purpose, suite }: ChallengeBody, key?: Uint8Array): AskedChallenge {
+/**
+ * Returns the parameters of a challenge. Ignores `key` unless it is the host's pinned key. The caller is
+ * unauthenticated, so known and unknown hosts are treated alike.
+ */
+function describeChallenge(
+  hub: Using<'keys'>,
+  { host, purpose, suite }: ChallengeBody,
+  key?: Uint8Array,
+): AskedChallenge {
   const entry = hub.registry.get(host);
   const isPinned = key !== undefined && fingerprint(suiteOf(key), key) === entry?.pinFingerprint;
   return {
@@ -67,6 +81,7 @@ function askedOf(hub: Using<'keys'>, { host, purpose, suite }: ChallengeBody, ke
 export interface CertificateCall {
   readonly body: CertificateBody;
   readonly authorization?: string | undefined;
+  /** The caller's network address. */
   readonly from: string;
   /**
    * Throws `too_many_requests`. Called after the proof, so that an attacker cannot use up the rate limit of the host.
@@ -75,8 +90,9 @@ export interface CertificateCall {
 }
 
 /**
- * Throws `unauthenticated` unless the caller proves the pinned key of an active host. After that, errors are specific:
- * `malformed_certificate_request`, `unusable_subject_key`, `host_clock_wrong`, `unusable_authority`, `hub_time_jumped`.
+ * Issues a certificate, and returns its chain. Throws `unauthenticated` unless the caller proves the pinned key of an
+ * active host. After that proof, errors are specific, such as `malformed_certificate_request`, `unusable_subject_key`,
+ * `host_clock_wrong`, `unusable_authority` and `hub_time_jumped`.
  */
 export async function certifyHost(
   hub: Using<'keys'>,
@@ -89,7 +105,8 @@ export async function certifyHost(
   const presented = { id: bytesOf(body.id), answer: bytesOf(body.answer) };
   const proven = hub.challenges.verify(presented, { host, subject, nowMs: hub.clock.now() });
   checkRateLimit(host);
-  // Another replica may have delivered the token, or ended its version.
+  // The request also needs a token that has not expired. Another replica may have delivered that token, or retired its
+  // version.
   if (hub.settings.recovery === 'operator') await hub.secrets.catchUp();
   const issue = queues.get(hub) ?? createQueue(hub);
   queues.set(hub, issue);
@@ -103,7 +120,10 @@ interface ProvenCall extends AnsweredChallenge, Pick<HostCertificateRequest, 'us
   readonly sentAt: string;
 }
 
-/** After a change of the authority, the whole fleet renews within one heartbeat interval. */
+/**
+ * Each hub's queue, which signs and stores concurrent requests in batches. After a change of the certificate authority,
+ * the whole fleet renews within one heartbeat interval.
+ */
 const queues = new WeakMap<Basics, (call: ProvenCall) => Promise<Chain>>();
 
 interface SignedCall extends ProvenCall {
@@ -116,7 +136,10 @@ function createQueue(hub: Caches): (call: ProvenCall) => Promise<Chain> {
   return async (call) => store(await sign(call));
 }
 
-/** Grants nothing, and reports nothing: a refusal reaches the caller only after `storeAll` has verified the host. */
+/**
+ * Signs a draft certificate, or prepares a refusal, for each call. Neither reaches the caller until `storeAll` has
+ * verified the host.
+ */
 async function signAll(hub: Caches, calls: readonly ProvenCall[]): Promise<SignedCall[]> {
   const ids = calls.map(({ id }) => id);
   const hosts = await findHosts(hub.db, hub.vault, ids);
@@ -141,6 +164,7 @@ async function signAll(hub: Caches, calls: readonly ProvenCall[]): Promise<Signe
   return calls.map((call) => ({ ...call, draft: drafts.get(call) ?? refused.get(call) ?? outdatedDraft() }));
 }
 
+/** Verifies each caller against the current database rows, stores the drafts, and returns each chain or refusal. */
 async function storeAll(hub: Caches, tx: Tx, calls: readonly SignedCall[]): Promise<Map<SignedCall, Outcome<Chain>>> {
   const actingHost = await readActingHosts(hub, tx, calls);
   const refused = new Map<SignedCall, Outcome<Chain>>();
@@ -157,7 +181,10 @@ async function storeAll(hub: Caches, tx: Tx, calls: readonly SignedCall[]): Prom
   return new Map([...refused, ...(await storeHostCertificates(hub, tx, drafts))]);
 }
 
-/** How far the clock of the host is behind. Throws if the host would reject a certificate that is issued now. */
+/**
+ * Returns how far the host's clock is behind the hub's, or 0 if it is not behind. Throws `host_clock_wrong` or
+ * `hub_time_jumped` if the clocks differ so much that the host could not use a certificate that is issued now.
+ */
 function lagOf(hub: Pick<Hub, 'clock' | 'settings'>, sentAt: string): number {
   const hostMs = Date.parse(sentAt);
   if (!Number.isSafeInteger(hostMs)) throw new RollcallError('malformed_request', { at: '/sentAt' });
@@ -173,7 +200,10 @@ function lagOf(hub: Pick<Hub, 'clock' | 'settings'>, sentAt: string): number {
 
 const RETRY_SECONDS = 60;
 
-/** Tells a host whose heartbeat came without a client certificate that it can get one. */
+/**
+ * Returns the `certify` field of the heartbeat response, which tells a host that sent no client certificate that it can
+ * request one. Returns an empty string unless the host has a pinned key and may use mTLS.
+ */
 export function offerCertificate(hub: Caches, { sender, pin }: RecordedHeartbeat): Part {
   const isDue = sender.authMethod !== 'mtls' && pin.state === 'pinned' && mayUseMtls(hub, sender.entry);
   return isDue ? ',"certify":true' : '';

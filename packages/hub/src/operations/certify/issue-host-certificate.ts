@@ -1,6 +1,9 @@
 /**
- * Issues every certificate that a host gets, in two steps. Signing may wait for a KMS, so it runs outside any
- * transaction. The certificate leaves the hub only after a transaction has verified the host and stored the record.
+ * Issues all certificates for hosts, both when they join and when they renew. There are two steps:
+ * 1. `signHostCertificates` signs drafts outside any transaction, because signing may wait for a KMS.
+ * 2. `storeHostCertificates` checks and stores the drafts in a transaction that has verified the hosts.
+ *
+ * A certificate leaves the hub only after the second step.
  */
 
 import { encodeHex } from '@rollcall/core/bytes';
@@ -43,32 +46,35 @@ export interface HostCertificateRequest {
   readonly host: HostRecord;
   readonly use: CsrUse;
   readonly request: VerifiedRequest;
+  /** How the host authenticated. */
   readonly proof: 'join-token' | 'pinned-key';
+  /** The network address from which the request came. */
   readonly from: string;
   /** How far the host's clock is behind, if known. The certificate is backdated by this amount. */
   readonly behindMs?: number;
 }
 
-/** DER, leaf first. */
+/** A certificate chain in DER, leaf first. */
 export type Chain = readonly Uint8Array[];
 
 /** A certificate that must not leave the hub before `storeHostCertificates` has accepted it. */
 export interface Draft {
   readonly asked: HostCertificateRequest;
   readonly record: CertificateRecord;
-  /** `false`: an earlier request has stored the record. */
+  /** `false` if the certificate is reused from an earlier request, which has already stored the record. */
   readonly isNew: boolean;
 }
 
-/** A draft, and its host as the storing transaction has verified it. */
+/** A draft, together with its host's record as read and verified in the transaction that stores the draft. */
 export interface VerifiedDraft {
   readonly host: HostRecord;
   readonly draft: Draft;
 }
 
 /**
- * Returns a draft or a refusal for each key of `requests`. A repeated request gets the same certificate for ten minutes,
- * because the first answer may have been lost.
+ * Returns a draft or a refusal for each key of `requests`. A repeated request receives the same certificate for ten
+ * minutes, because the first response may have been lost. Refusals include `identity_not_assigned`, `hub_time_jumped`
+ * and `unusable_authority`.
  */
 export async function signHostCertificates<Key>(
   hub: CertificateDeps,
@@ -88,7 +94,8 @@ export async function signHostCertificates<Key>(
   const recent = known.filter((record) => record.authority === issuing.id && isRecent(record.issued_at));
   const draft = async (asked: HostCertificateRequest): Promise<Draft> => {
     assertEntitled(asked.host, asked.use);
-    // Only the hub judges the dates of a client certificate, and hosts may need one to confirm the hub's time.
+    // Client certificates are issued even if the hub's time is in doubt. Only the hub checks their dates, and hosts may
+    // need one to confirm the hub's time.
     if (asked.use !== 'client') assertTimeTrusted(time, nowMs + hub.settings.certificateLifetimeMs);
     assertNotRevoked(hub.authorities);
     const former = recent.find((record) => isSameRequest(record, asked));
@@ -98,7 +105,11 @@ export async function signHostCertificates<Key>(
   return new Map(await Promise.all(drafts));
 }
 
-/** Returns a chain or a refusal for each key. Refuses a draft that a change since its signature has outdated. */
+/**
+ * Stores and audits the new certificates, and returns a chain or a refusal for each key. Refuses a draft if the issuing
+ * authority, the host's incarnation or its right to the identity has changed since the signing. Also deletes these
+ * hosts' records of certificates that expired more than 7 days ago.
+ */
 export async function storeHostCertificates<Key>(
   hub: CertificateDeps,
   tx: Tx,
@@ -113,7 +124,7 @@ export async function storeHostCertificates<Key>(
     try {
       assertEntitled(host, asked.use);
       assertNotRevoked(hub.authorities);
-      // A rotation counts the certificates of the outgoing authority, and must not miss a late one.
+      // A rotation of the authority counts the certificates of the outgoing authority, and must not miss a late one.
       if (record.authority !== id || !isSameRequest(record, { ...asked, host })) throw outdatedDraft();
       if (isNew) {
         records.push(record);
@@ -132,7 +143,10 @@ export async function storeHostCertificates<Key>(
   return outcomes;
 }
 
-/** Both steps in the caller's transaction, for programs that embed the hub. A KMS would delay all other writers. */
+/**
+ * Signs and stores certificates in the caller's transaction, and returns a chain or a refusal for each key. It is meant
+ * for programs that embed the hub. With a KMS, it would delay all other writers.
+ */
 export async function issueHostCertificates<Key>(
   hub: CertificateDeps,
   tx: Tx,
@@ -146,7 +160,7 @@ export async function issueHostCertificates<Key>(
   return new Map(signed.map(([key, refusal]) => [key, stored.get(key) ?? asOutcome(refusal)]));
 }
 
-/** The host repeats its request. */
+/** Returns the error for a draft that became outdated during signing. It makes the host retry after a second. */
 export function outdatedDraft(): RollcallError {
   return new RollcallError('unavailable', { because: 'changed_while_signing', retryAfterSeconds: 1 });
 }
@@ -160,7 +174,7 @@ function isSameRequest(record: CertificateRecord, { host, use, request }: HostCe
   return isSameHost && record.use === use && record.key_sha256 === encodeHex(request.spkiSha256);
 }
 
-/** Throws `unusable_authority`. */
+/** Signs one certificate, and returns its record without storing it. Throws `unusable_authority`. */
 async function sign(
   hub: CertificateDeps,
   version: AuthorityVersion,
@@ -206,6 +220,7 @@ async function sign(
   return record;
 }
 
+/** Throws `identity_not_assigned` if `use` is a service identity that is not assigned to the host. */
 function assertEntitled(host: HostRecord, use: CsrUse): void {
   if (use === 'client' || use === 'listener' || use === 'caller') return;
   if (!identitiesOf(host).includes(`/${use}`)) throw new RollcallError('identity_not_assigned');

@@ -1,6 +1,7 @@
 /**
- * Applies the agent's pool and the fleet file of the chart. Each is applied once for each content, so that no restart undoes
- * what an operator has revoked since.
+ * Applies two of the Helm chart's values to the hub: `agent.pool`, the pool through which the chart's agent joins, and
+ * `fleet`, a fleet file that declares the hub's setup. `follow-chart.ts` calls it periodically. Each value is applied
+ * again only when its content changes, so that a restart does not undo what an operator has revoked since.
  */
 import { hash } from 'node:crypto';
 import { isRollcallError, type RollcallError } from '@rollcall/core/errors';
@@ -22,22 +23,28 @@ type Deps = Using<'cluster' | 'evidence' | 'pools' | 'wakeups'>;
 
 export interface Values {
   readonly chart: Chart;
+  /** The text of the fleet file, if the chart has one. */
   readonly fleet: string | undefined;
 }
 
+/** What the hub has applied so far, with digests of the content, and the problems of the last attempt. */
 export interface Applied {
   /** The pool that the chart has created. */
   readonly pool?: { readonly name: string; readonly digest: string } | undefined;
-  /** `extra`: what the hub has beyond that file. */
+  /** The applied fleet file. `extra` lists up to three entries that the hub has, but that the file omits. */
   readonly fleet?: { readonly digest: string; readonly extra: readonly string[] } | undefined;
   readonly problems: readonly string[];
 }
 
-/** Whoever can change the chart's values can also run commands in the hub's pod. */
+/** The chart acts as an admin, because whoever can change its values can also run commands in the hub's pod. */
 const actor: Operator = { ...hubActor, id: 'chart', role: 'admin' };
+/** How many problems or extra entries a message lists. */
 const LISTED = 3;
 
-/** `copy` is the path at which commands in the pod find the fleet file. */
+/**
+ * Applies the values that differ from `before`, and returns the new state. If a value is refused, the result keeps its
+ * earlier state and lists the problem. `copy` is the path of the fleet file's copy in the pod, which messages refer to.
+ */
 export async function applyValues(hub: Deps, values: Values, before: Applied, copy: string): Promise<Applied> {
   const problems: string[] = [];
   const orKeep =
@@ -52,18 +59,24 @@ export async function applyValues(hub: Deps, values: Values, before: Applied, co
   return { pool, fleet, problems };
 }
 
-/** Throws `fleet_file_invalid`. */
+/**
+ * Parses the chart's fleet file, and adds the agent's pool to the secrets that it adopts. Throws `fleet_file_invalid`.
+ */
 export function readFleet({ chart, fleet = '' }: Values): FleetFile {
   return readFleetFile({ file: 'fleet', text: fleet }, { complete: (file) => withAdopter(file, chart.agentPool) }).file;
 }
 
 async function applyPool(hub: Deps, chart: Chart, before: Applied['pool']): Promise<Applied['pool']> {
   const { agentPool: name, pool } = chart;
-  // The chart of 0.4 lacked these claims, which only name new hosts. Applying the pool again would undo a revocation.
-  const onlyNames = pool?.jwt?.instance_claims?.join() === 'sub,pod_uid';
-  const digest = digestOf([name, onlyNames ? { ...pool, jwt: { ...pool?.jwt, instance_claims: undefined } } : pool]);
+  // The digest ignores these claims, which the 0.4 chart lacks and which only affect the names of new hosts. Otherwise
+  // an upgrade would apply the pool again, and undo a revocation.
+  const hasNamingClaims = pool?.jwt?.instance_claims?.join() === 'sub,pod_uid';
+  const digest = digestOf([
+    name,
+    hasNamingClaims ? { ...pool, jwt: { ...pool?.jwt, instance_claims: undefined } } : pool,
+  ]);
   if (name === undefined || pool === undefined || before?.digest === digest) return before;
-  // An operator's pool may admit other accounts too.
+  // Leave a pool that the chart did not create unchanged. An operator's pool may admit other accounts too.
   if (before?.name !== name && (await hub.pools.find(name)) !== undefined) return before;
   const text = JSON.stringify({ version: 1, pools: { [name]: pool } });
   await apply(hub, readFleetFile({ file: 'fleet', text }).file, '');
@@ -87,6 +100,7 @@ async function applyFleet(
   return { digest, extra: extra.slice(0, LISTED).map(({ path }) => path.join('.')) };
 }
 
+/** Applies a fleet file without pruning. Throws `fleet_file_invalid` or `apply_refused`. */
 async function apply(hub: Deps, file: FleetFile, copy: string): Promise<void> {
   const body = await completeFile(hub, { file }, actor);
   const { mistakes, obstacles, needsValue, changes } = await planSetup(hub, body, actor);
@@ -116,7 +130,7 @@ function digestOf(value: unknown): string {
   return hash('sha256', JSON.stringify(value));
 }
 
-/** Without line numbers, because Helm reorders the values. */
+/** Formats an error for the hub's status. Omits line numbers, because Helm reorders the values. */
 function describe({ details, row }: RollcallError, copy: string): string {
   const { problems, paths } = details as Partial<Record<'paths' | 'problems', readonly string[]>>;
   if (problems === undefined) return [row.text, details['reason'] ?? [], row.hint].flat().join(' ');

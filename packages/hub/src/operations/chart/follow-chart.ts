@@ -1,6 +1,10 @@
 /**
- * The job that follows the chart's values. It reads them from the API server: a mounted ConfigMap lags by a minute or more, and
- * differently on each replica. Only the leader acts, and the other replicas show its result.
+ * The background job that keeps a hub in Kubernetes in line with its Helm chart's values. It applies the values, and
+ * publishes the hub root (the public key by which agents recognize the hub) in ConfigMaps. Only the leader replica does
+ * this, and the other replicas show its stored result.
+ *
+ * The job reads the values from the API server, because a mounted ConfigMap lags by a minute or more, and by a
+ * different amount on each replica.
  */
 import { equalBytes, utf8 } from '@rollcall/core/bytes';
 import { errorTable, isRollcallError } from '@rollcall/core/errors';
@@ -20,19 +24,21 @@ import { type Applied, applyValues, readFleet, type Values } from './apply-value
 const ROOT_FILE = 'hub-root.json';
 
 export interface ChartJob {
-  /** Returns the time until the next round. */
+  /** Runs one round, and returns the delay until the next one in milliseconds. */
   round(): Promise<number>;
+  /** Returns the hub's self-check for the chart, which warns if the values cannot be read or applied. */
   checks(): HubCheck[];
-  /** What an operator has yet to do. */
+  /** Returns the tasks that remain for an operator, such as copying keys out of the cluster. */
   reminders(): string[];
 }
 
 const record = hubRecord<Applied>('chart');
 const POLL_MS = 3_000;
-/** Without a change of the values. */
+/** When unchanged values are processed again: after `RETRY_MS` if there were problems, and otherwise `RECHECK_MS`. */
 const RETRY_MS = 9_000;
 const RECHECK_MS = 60_000;
 
+/** Creates the job. The caller runs its rounds. */
 export function followChart(
   hub: Using<'cluster' | 'evidence' | 'keys' | 'pools' | 'replicas' | 'wakeups'>,
   cluster: OwnCluster,
@@ -41,13 +47,14 @@ export function followChart(
   const { db, vault, clock, log } = hub;
   const { fleetCopy } = chartPaths(paths);
   let applied: Applied = { problems: [] };
-  let unread: readonly string[] = [];
-  let seen = '';
+  let readProblems: readonly string[] = [];
+  let lastInputs = '';
   let dueAtMs = 0;
 
-  const act = async (values: Values): Promise<void> => {
+  const applyAndPublish = async (values: Values): Promise<void> => {
     const result = await applyValues(hub, values, applied, fleetCopy);
-    // The agent's pod starts once the root is there, and then needs its pool.
+    // Publish the root after applying the values. The agent's pod starts as soon as the root exists, and then needs its
+    // pool.
     const problems = [...result.problems, ...(await publishRoot(cluster, hub.identity.hubTrust))];
     const next = { ...result, problems };
     if (JSON.stringify(next) !== JSON.stringify(applied)) {
@@ -66,22 +73,23 @@ export function followChart(
         const { hasFleet, pool } = cluster.chart;
         const problem = `The hub cannot read the chart’s values: ${error.message}. ${errorTable.cluster_unreachable.hint}`;
         // A hub that was set up with commands needs no access to the API server.
-        unread = hasFleet || pool ? [problem] : [];
+        readProblems = hasFleet || pool ? [problem] : [];
       });
       if (values === undefined) return POLL_MS;
-      unread = [];
+      readProblems = [];
       cluster.chart = values.chart;
       const current = JSON.stringify([values, hub.identity.hubTrust]);
-      if (current !== seen) {
+      if (current !== lastInputs) {
         await keepCopy(values, fleetCopy);
-        [seen, dueAtMs] = [current, 0];
+        [lastInputs, dueAtMs] = [current, 0];
       }
       applied = (await record.find(db, vault)) ?? applied;
-      if (clock.monotonic() >= dueAtMs && hub.replicas.lead() && hub.trust.problem === null) await act(values);
+      if (clock.monotonic() >= dueAtMs && hub.replicas.lead() && hub.trust.problem === null)
+        await applyAndPublish(values);
       return POLL_MS;
     },
     checks() {
-      const problems = [...unread, ...applied.problems];
+      const problems = [...readProblems, ...applied.problems];
       return [{ code: 'chart', ok: problems.length === 0, hint: problems.join(' '), isWarning: true }];
     },
     reminders() {
@@ -99,7 +107,10 @@ async function readValues(cluster: OwnCluster): Promise<Values> {
   return { chart: parseChart(files['chart.json'] ?? ''), fleet: files['fleet.yaml'] };
 }
 
-/** An outdated copy must not stay, because an operator may prune by it. */
+/**
+ * Writes a copy of the fleet file for commands in the pod. If the file is invalid, the old copy is still removed,
+ * because an operator might otherwise run `apply --prune` with an outdated file.
+ */
 async function keepCopy(values: Values, file: string): Promise<void> {
   removeFile(file);
   try {
@@ -109,7 +120,10 @@ async function keepCopy(values: Values, file: string): Promise<void> {
   }
 }
 
-/** With `set -C`, a repeated export cannot empty the only copy. */
+/**
+ * Returns a reminder for each key that an operator still has to copy or move out of the cluster. The commands use
+ * `set -C`, so that a repeated export cannot truncate the only copy.
+ */
 function remindOfKeys(paths: HubPaths): string[] {
   return [
     [

@@ -1,4 +1,9 @@
-/** `host compromised`. One transaction bans the host, revokes its ways to join, and stores the list of what to rotate. */
+/**
+ * Implements `rollcall host compromised`. One transaction bans the host, revokes the pool tokens and join tokens that
+ * it could use, and stores a `Compromise` record. The record is a checklist of what remains to do: secrets to rotate,
+ * suspect hosts (those that joined with the same credentials) to trust or evict, and manual tasks. Operators repeat the
+ * command to work through the list, and `continue-compromises.ts` starts each rotation once that is safe.
+ */
 
 import { RollcallError } from '@rollcall/core/errors';
 import {
@@ -39,16 +44,25 @@ import { findWaysIn, listInvited, listJoins, listRecorded } from './ways-in.ts';
 type Deps = Using<'evidence' | 'keys' | 'wakeups'>;
 
 interface Plan {
+  /** The record before this request, if there is a readable one. */
   readonly stored: Compromise | undefined;
+  /** The record after this request. */
   readonly planned: Compromise;
+  /** Whether the request starts a new report, instead of continuing the stored one. */
   readonly isNew: boolean;
+  /** Whether the hub has no trace of the host. */
   readonly isUnknown: boolean;
+  /** `isSpared` means that a new machine has joined under this id since the report, and is not locked out. */
   readonly spared: Pick<CompromiseAnswer, 'isSpared' | 'mayMeanNewMachine'>;
   readonly facts: Facts;
   readonly changes: CompromiseAnswer['changes'];
 }
 
-/** Safe to repeat. */
+/**
+ * Reports a host as compromised or continues an earlier report, and returns the checklist and the changes made. With
+ * `dryRun`, returns what would change. It is safe to repeat. Throws `host_unknown`, `window_out_of_bounds`, or `usage`
+ * for an unsuitable `--since`.
+ */
 export async function containHost(
   hub: Deps,
   host: string,
@@ -56,7 +70,7 @@ export async function containHost(
   actor: Actor,
 ): Promise<CompromiseAnswer> {
   assertTimes(hub, body);
-  // Throws until all hosts are loaded. The list would otherwise lack their stores.
+  // This throws until all hosts are loaded. The checklist would otherwise omit their stores.
   hub.registry.entries();
   if (body.dryRun === true) {
     const { stored, isNew, isUnknown, spared, planned, facts, changes } = await readPlan(
@@ -66,8 +80,9 @@ export async function containHost(
       body,
       actor,
     );
-    const isBack = stored !== undefined && (stored.incarnation >= 0 || hub.registry.get(host)?.status === 'active');
-    const again = isNew && isBack && { hasRejoined: true };
+    const wasReportedBefore =
+      stored !== undefined && (stored.incarnation >= 0 || hub.registry.get(host)?.status === 'active');
+    const again = isNew && wasReportedBefore && { hasRejoined: true };
     return {
       ...toCompromiseRow(hub, planned, facts),
       windowMs: planned.windowMs,
@@ -90,11 +105,12 @@ function assertTimes({ settings, clock }: Deps, { windowMs, since }: CompromiseB
   const bounds = { minMs: shortestDeadlineMs(settings.heartbeatMs), maxMs: limits.deadlineMaxMs };
   if (windowMs !== undefined && (windowMs < bounds.minMs || windowMs > bounds.maxMs))
     throw new RollcallError('window_out_of_bounds', bounds);
-  // A wrong time zone would hide every host that has joined.
+  // With a wrong time zone, no host that has joined would be listed as a suspect.
   if (since !== undefined && parseInstant(since) > clock.now())
     throw new RollcallError('usage', { reason: '--since is in the future', hint: 'Check its time zone.' });
 }
 
+/** Computes the new record and the changes that the request causes, without writing anything. */
 async function readPlan(hub: Deps, db: Db, host: string, body: CompromiseBody, actor: Actor): Promise<Plan> {
   const found = await awaitOrUnreadable(compromises.find(db, hub.vault, host));
   const stored = found === 'unreadable' ? undefined : found;
@@ -114,7 +130,7 @@ async function readPlan(hub: Deps, db: Db, host: string, body: CompromiseBody, a
       : openCompromise({ ...report, ...(await findWaysIn(hub, db, host)) }, stored?.items ?? [], poolTokens);
   if (isUnknown && !(await mayBeLost(hub, db, base))) throw new RollcallError('host_unknown', { host });
   const sinceMs = body.since === undefined ? base.sinceMs : parseInstant(body.since);
-  // The time of a second intrusion would take every undecided host off the first list.
+  // Using the time of a second intrusion would remove every undecided suspect from the first report's checklist.
   if (mayMeanNewMachine && body.since !== undefined && sinceMs > base.reportedAtMs)
     throw new RollcallError('usage', {
       reason: `--since is later than the last time that ${host} was reported as compromised, so nothing was changed`,
@@ -122,18 +138,21 @@ async function readPlan(hub: Deps, db: Db, host: string, body: CompromiseBody, a
     });
   const dated = { ...base, sinceMs, windowMs: body.windowMs ?? base.windowMs };
   const listed = addSuspects(dated, await listJoins(hub, db, dated));
-  const named = new Set(body.evict);
+  const hostsToEvict = new Set(body.evict);
   const suspects = listed.items
-    .filter(({ kind, name, outcome }) => kind === 'host' && named.has(name) && outcome?.how !== 'evicted')
+    .filter(({ kind, name, outcome }) => kind === 'host' && hostsToEvict.has(name) && outcome?.how !== 'evicted')
     .map(({ name }) => name);
   const facts = await readFacts(hub, db, listed, isNew ? [host, ...suspects] : suspects);
-  // An autoscaler's list of machines also has the hosts that are not in question.
+  // Ignore known hosts in `trust` that are not suspects, so that an operator can pass an autoscaler's whole list of
+  // machines.
   const names = new Set(listed.items.filter(({ kind }) => kind === 'host').map(({ name }) => name));
   const trust = body.trust?.filter((id) => names.has(id) || hub.registry.get(id) === undefined);
   const planned = planCompromise(listed, facts, { ...body, trust }, actor.id);
   const ways = isNew ? planned.ways : [];
+  // A request that only records decisions about an existing report does not ban the host again.
+  const bansHost = banned === 0 && !isSpared && (isNew || !hasDecisions(body));
   const changes = {
-    evicted: [...(banned === 0 && !isSpared && (isNew || !hasDecisions(body)) ? [host] : []), ...suspects],
+    evicted: [...(bansHost ? [host] : []), ...suspects],
     revokedPoolTokens: ways.flatMap((way) =>
       way.method === 'pool-token' && way.closedAtMs === undefined && poolTokens.get(way.pool)?.length ? [way.pool] : [],
     ),
@@ -143,13 +162,19 @@ async function readPlan(hub: Deps, db: Db, host: string, body: CompromiseBody, a
   return { stored, planned, isNew, isUnknown, spared: { isSpared, mayMeanNewMachine }, facts, changes };
 }
 
-/** The rows of a pool's host are deleted a week after it has left. */
+/**
+ * Returns whether the host was ever a pool member or has joined. It also reads the audit log, because the rows of a
+ * pool host are deleted a week after it leaves.
+ */
 async function wasKnown({ vault }: Deps, db: Db, host: string): Promise<boolean> {
   if ((await awaitOrUnreadable(findMember(db, vault, host))) !== undefined) return true;
   return (await listRecorded(db, 'host.joined', [host])).length > 0;
 }
 
-/** Whether the host may have joined a pool after the backup, and still have a ticket that works. */
+/**
+ * Returns whether the host may have joined a pool after the backup from which the hub was restored. Such a host is
+ * unknown to the hub, but can still rejoin with its ticket.
+ */
 async function mayBeLost(hub: Deps, db: Db, { ways }: Compromise): Promise<boolean> {
   const way = ways.find((one) => 'pool' in one);
   return way !== undefined && (await readLostHosts(hub, db, way.pool)).mayReturn;
@@ -163,7 +188,8 @@ async function applyPlan(hub: Deps, tx: Tx, plan: Plan, actor: Actor): Promise<P
   for (const name of new Set(ways.flatMap((way) => (isNew && 'pool' in way ? [way.pool] : [])))) {
     const pool = await readPool(tx, hub.vault, name);
     const revokes = changes.revokedPoolTokens.includes(name);
-    // A host that a restore has lost could return later, without ever being on the list.
+    // Invalidate tickets from earlier epochs. A host that a restore has lost could otherwise return later, without ever
+    // appearing on the checklist.
     await writePool(tx, hub.vault, { ...pool, tokens: revokes ? [] : pool.tokens, ticketsFromEpoch: hub.epoch });
     for (const { issuedBy } of revokes ? pool.tokens : [])
       await auditChange(hub, tx, actor, 'pool.token_revoked', name, { issuedBy });
@@ -181,7 +207,10 @@ async function applyPlan(hub: Deps, tx: Tx, plan: Plan, actor: Actor): Promise<P
   return { ...plan, planned };
 }
 
-/** Evicts a host, whether it is registered, departed, removed or purged. Returns the incarnation of the banned row. */
+/**
+ * Evicts and bans a host, whether it is registered, has left its pool, was removed or has no row any more. Returns the
+ * incarnation of the banned row. Throws `host_unknown` if another host now uses the id with different capitalization.
+ */
 async function banHost(hub: Using<'evidence'>, tx: Tx, id: string, actor: Actor): Promise<number> {
   await recallDeparted(hub, tx, id);
   const row = await awaitOrUnreadable(findHost(tx, hub.vault, id));
@@ -192,14 +221,17 @@ async function banHost(hub: Using<'evidence'>, tx: Tx, id: string, actor: Actor)
       const hint = `${other} now uses this id with different capitalization, and may be the same machine. Run \`rollcall host compromised ${other}\`.`;
       throw new RollcallError('host_unknown', { host: id, hint });
     }
-    // Only a registered host can have a ban.
+    // A ban is stored in a registered host's row, so register the host again first.
     const former = row ?? { ...(await blankHost(hub, tx, id)), known_master_version: null };
     await putHosts(tx, hub.vault, [{ ...former, status: 'evicted' }]);
   }
   return (await storeEviction(hub, tx, id, true, actor)).incarnation;
 }
 
-/** A departed host only loses its way back. Bans of many such hosts would fill their pool. */
+/**
+ * Locks out a suspect host. A registered host is evicted and banned. A host that has left its pool or expired only
+ * loses the ability to return, because banned hosts count as members, and many of them would fill the pool.
+ */
 export async function lockOutSuspect(hub: Using<'evidence'>, tx: Tx, id: string, actor: Actor): Promise<void> {
   const row = await awaitOrUnreadable(findHost(tx, hub.vault, id));
   if (row === undefined) return;

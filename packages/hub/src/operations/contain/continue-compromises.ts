@@ -1,4 +1,9 @@
-/** Rotates the secrets of compromised hosts as soon as that is safe. The command and the rotation job both do this. */
+/**
+ * Rotates the secrets that a compromised host knew, each as soon as that is safe. A `Compromise` record is the
+ * checklist for one such host, and core's `decideSecretStep` decides whether a secret on it must still wait, for
+ * example until suspect hosts are trusted or evicted. Both `rollcall host compromised` and the periodic rotation job
+ * call this code.
+ */
 
 import { isRollcallError } from '@rollcall/core/errors';
 import {
@@ -26,12 +31,19 @@ import { readFacts } from './read-facts.ts';
 
 type Deps = Using<'evidence' | 'keys' | 'wakeups'>;
 
+/**
+ * Continues every readable checklist that has open items. `fence` aborts a write if this replica is no longer the
+ * leader.
+ */
 export async function continueCompromises(hub: Deps, fence?: Fence): Promise<void> {
   for (const [, stored] of await compromises.list(hub.db, hub.vault))
     if (stored !== 'unreadable' && stored.items.some(isOpen)) await continueCompromise(hub, stored, hubActor, fence);
 }
 
-/** Returns the secrets whose rotation it has started or shortened. One that cannot start does not delay the others. */
+/**
+ * Updates one checklist, and starts or shortens the rotations that are due. Returns the names of those secrets. If a
+ * rotation is refused, the error code is stored on its item, and the other secrets continue.
+ */
 export async function continueCompromise(
   hub: Deps,
   stored: Compromise,
@@ -45,11 +57,11 @@ export async function continueCompromise(
       const facts = await readFacts(hub, tx, before);
       await storeCompromise(hub, tx, before, await decide(tx, planCompromise(before, facts), facts), actor);
     });
-  const seen = await readFacts(hub, hub.db, stored);
-  const planned = planCompromise(stored, seen);
+  const initialFacts = await readFacts(hub, hub.db, stored);
+  const planned = planCompromise(stored, initialFacts);
   if (!isSame(stored, planned)) await change(async (_tx, present) => present);
   const rotated: string[] = [];
-  for (const { name, refusal } of listDueSecrets(planned, seen)) {
+  for (const { name, refusal } of listDueSecrets(planned, initialFacts)) {
     try {
       await change((tx, present, facts) => rotate(hub, tx, present, facts, name, actor));
       rotated.push(name);
@@ -64,13 +76,17 @@ export async function continueCompromise(
   return rotated;
 }
 
+/** Returns the open secret items whose rotation should start now, or needs an earlier deadline. */
 export function listDueSecrets(compromise: Compromise, facts: Facts): SecretItem[] {
   return compromise.items
     .filter((item) => item.kind === 'secret')
     .filter((item) => isOpen(item) && 'inMs' in decideSecretStep(compromise, item, facts));
 }
 
-/** Decides again under the write lock, because another replica may have acted. */
+/**
+ * Starts the secret's rotation or gives it an earlier deadline, and returns the updated checklist. It decides again under
+ * the write lock, because another replica may have acted.
+ */
 async function rotate(
   hub: Deps,
   tx: Tx,
@@ -88,7 +104,8 @@ async function rotate(
   }
   const running = facts.secrets.get(secret)?.running;
   if (step?.kind !== 'shorten' || running === undefined) return compromise;
-  // Unlike `rotation set-deadline`, this excludes no host: each has as much time to switch as after a start.
+  // Unlike `rotation set-deadline`, this excludes no host, because each has as much time to switch as in a new
+  // rotation.
   const deadlineMs = facts.nowMs + step.inMs;
   assertTimeTrusted(hub.clock.read(), deadlineMs);
   const rotation = { ...running, terms: withDeadline(running.terms, deadlineMs) };

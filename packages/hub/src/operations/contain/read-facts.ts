@@ -1,4 +1,8 @@
-/** Reads what a host could know, and the present state of the things on its list. */
+/**
+ * Gathers the facts for `rollcall host compromised`: which secrets, issuers, stores and certificates an evicted host
+ * had access to, and the current state of each item on the compromise's checklist. Core's `planCompromise` uses these
+ * facts to add and close items. Nothing here writes.
+ */
 
 import {
   type Compromise,
@@ -34,7 +38,10 @@ import { listRecorded } from './ways-in.ts';
 
 type Deps = Using<'evidence'>;
 
-/** `evicting`: the hosts that this request locks out. */
+/**
+ * Returns the facts for one checklist. `evicting` lists the hosts that the current request locks out. The result
+ * describes the access of those hosts, and of listed suspects that an operator has evicted separately.
+ */
 export async function readFacts(
   hub: Deps,
   db: Db,
@@ -42,10 +49,12 @@ export async function readFacts(
   evicting: readonly string[] = [],
 ): Promise<Facts> {
   const open = compromise.items.filter(isOpen);
-  const byHand = open.filter(({ kind, name }) => kind === 'host' && hub.registry.get(name)?.status === 'evicted');
+  const alreadyEvicted = open.filter(
+    ({ kind, name }) => kind === 'host' && hub.registry.get(name)?.status === 'evicted',
+  );
   const pools = compromise.ways.flatMap((way) => ('pool' in way ? [way.pool] : []));
   const evicted = new Map<string, Knowledge>();
-  for (const host of new Set([...evicting, ...byHand.map(({ name }) => name)]))
+  for (const host of new Set([...evicting, ...alreadyEvicted.map(({ name }) => name)]))
     evicted.set(host, await readKnowledge(hub, db, host, pools));
 
   const names = [
@@ -76,8 +85,8 @@ export async function readFacts(
     for (const { host, name, health } of await listStoresAndOrphans(hub, db, secret))
       if (health === 'orphaned') orphanedStores.add(`${host}/${name}`);
   }
-  const isAsking = open.some(({ kind }) => kind === 'report');
-  const row = isAsking ? await awaitOrUnreadable(findHost(db, hub.vault, compromise.host)) : undefined;
+  const hasOpenReport = open.some(({ kind }) => kind === 'report');
+  const row = hasOpenReport ? await awaitOrUnreadable(findHost(db, hub.vault, compromise.host)) : undefined;
   const needsPins = secrets.has(MASTER) || open.some(({ kind }) => kind === 'pins');
   const poolTokens = await readPoolTokens(hub, db);
   return {
@@ -93,6 +102,7 @@ export async function readFacts(
   };
 }
 
+/** Returns the hosts whose key was pinned on first use at or after `sinceMs`, or is accepted for such a pin now. */
 function listFirstUseHosts({ registry, clock }: Deps, sinceMs: number): string[] {
   const isAccepted = (key: HostKeyRecord): boolean =>
     key.state === 'observed' && (key.first_use_until ?? 0) > clock.now();
@@ -104,6 +114,7 @@ function listFirstUseHosts({ registry, clock }: Deps, sinceMs: number): string[]
     .map(({ id }) => id);
 }
 
+/** Returns the ids of each readable pool's unexpired tokens, by pool name. */
 export async function readPoolTokens({ vault, clock }: Basics, db: Db): Promise<Facts['poolTokens']> {
   return new Map(
     readablePools(await listPools(db, vault)).map(({ name, tokens }) => [
@@ -113,7 +124,10 @@ export async function readPoolTokens({ vault, clock }: Basics, db: Db): Promise<
   );
 }
 
-/** `pools`: those that the host could join again, and so get the present version of their secrets. */
+/**
+ * Returns what the host had access to, including the highest version of each secret that it may know. `pools` are the
+ * pools that the host could join again, and from which it would receive the current versions of their secrets.
+ */
 async function readKnowledge(hub: Deps, db: Db, host: string, pools: readonly string[]): Promise<Knowledge> {
   const { vault } = hub;
   const row = await awaitOrUnreadable(findHost(db, vault, host));
@@ -133,8 +147,8 @@ async function readKnowledge(hub: Deps, db: Db, host: string, pools: readonly st
 
   const masters = await listMasterVersions(db, vault);
   const own = record ?? { known_master_version: row === 'unreadable' ? versionKnownByFleet(masters) : null };
-  const held = masters.filter((version) => knowsMasterVersion(own, version));
-  const master = held.map(({ version }) => ({ name: MASTER, upTo: version }));
+  const knownMasters = masters.filter((version) => knowsMasterVersion(own, version));
+  const master = knownMasters.map(({ version }) => ({ name: MASTER, upTo: version }));
 
   const { certificatesUntil } = await describeUnrevocable(db, host, hub.clock.now());
   const { lostCertificatesUntil } = await warnOfLostCertificates(hub, db);
@@ -152,7 +166,10 @@ async function readKnowledge(hub: Deps, db: Db, host: string, pools: readonly st
   };
 }
 
-/** Includes former issuers, because moving an issuer does not replace its login. */
+/**
+ * Returns the secrets for which the host is or was the issuer. Former issuers count, because moving an issuer to
+ * another host does not replace its login.
+ */
 async function listIssuersOf({ vault }: Basics, db: Db, host: string): Promise<Knowledge['issuers']> {
   const chosen = (await listRecorded(db, 'issuer.set')).filter(({ details }) => details['host'] === host);
   return (await listIssuers(db, vault)).flatMap(([secret, issuer]) => {
@@ -162,7 +179,10 @@ async function listIssuersOf({ vault }: Basics, db: Db, host: string): Promise<K
   });
 }
 
-/** Includes stores that another agent has taken over, because that revokes no login. */
+/**
+ * Returns the stores to which the host writes or wrote. Stores that another agent has taken over count, because a
+ * takeover revokes no login.
+ */
 async function listStoresOf(hub: Deps, db: Db, host: string): Promise<Knowledge['stores']> {
   const entry = hub.registry.get(host);
   const left = [...(await readAllOrphans(db, hub.vault))].flatMap(([secret, orphans]) =>
@@ -183,7 +203,8 @@ async function readSecretFacts(hub: Deps, db: Db, name: string): Promise<Omit<Se
           (version) => (version.state !== 'disabled' && version.state !== 'destroyed') || isEnabled(version, nowMs),
         );
   const { host, evidence } = (await findIssuer(hub, db, name)) ?? {};
-  // Hosts count as unconfirmed only once the cache has the end of the version.
+  // Include the versions that the cache still accepts. Hosts count as unconfirmed only after the cache shows the
+  // version as disabled.
   const cached = name === MASTER ? [] : hub.secrets.accepts(name);
   const { unconfirmed = [] } = await showUnconfirmed(hub, name);
   return {
@@ -194,7 +215,10 @@ async function readSecretFacts(hub: Deps, db: Db, name: string): Promise<Omit<Se
   };
 }
 
-/** 0 if there is none. Not verified, so that a damaged secret stays on the list. */
+/**
+ * Returns the highest version of the secret that existed at `atMs`, or 0 if there is none. The rows' integrity is not
+ * verified, so that a damaged secret stays on the checklist.
+ */
 async function readHighest(db: Db, secret: string, atMs = Number.MAX_SAFE_INTEGER): Promise<number> {
   const rows = db.selectFrom('secret_versions').select('version').where('secret', '=', secret);
   return (await rows.where('created_at', '<=', atMs).orderBy('version', 'desc').executeTakeFirst())?.version ?? 0;

@@ -1,4 +1,8 @@
-/** Finds how a host could join, and who else has joined that way. What the audit log no longer says counts as possible. */
+/**
+ * For `rollcall host compromised`, finds the credentials with which a host could join (its "ways in": pool tokens, JWT
+ * rules and join tokens shared with other hosts), and the other hosts that have joined with them. An intruder could
+ * have used these credentials to add machines. Where the audit log no longer has the answer, a way counts as possible.
+ */
 
 import { isRollcallError } from '@rollcall/core/errors';
 import type { Compromise, Join, WayIn } from '@rollcall/core/internal/compromise';
@@ -22,7 +26,10 @@ interface Recorded {
 
 const JOIN_METHODS: readonly string[] = ['join-token', 'pool-token', 'jwt'];
 
-/** Oldest first. Unlike `listAudit`, this accepts damaged details, because they must not keep an intruder inside. */
+/**
+ * Returns the audit records with this action, optionally only for `targets`. The records of each target are oldest
+ * first. Unlike `listAudit`, it treats damaged details as empty, because they must not prevent locking out an intruder.
+ */
 export async function listRecorded(db: Db, action: string, targets?: readonly string[]): Promise<Recorded[]> {
   const all = db
     .selectFrom('audit')
@@ -42,7 +49,10 @@ export async function listRecorded(db: Db, action: string, targets?: readonly st
   return found;
 }
 
-/** `sinceMs` is the first join, because an intruder can make the host leave and join again. It is 0 if that is unknown. */
+/**
+ * Returns the host's ways in, and `sinceMs`, the time from which an intruder may have used them. That is the time of
+ * the host's first join, because an intruder can make the host leave and join again. It is 0 if that time is unknown.
+ */
 export async function findWaysIn(hub: Basics, db: Db, host: string): Promise<Pick<Compromise, 'ways' | 'sinceMs'>> {
   const { vault, trust } = hub;
   const recorded = await listRecorded(db, 'host.joined', [host]);
@@ -68,7 +78,10 @@ export async function findWaysIn(hub: Basics, db: Db, host: string): Promise<Pic
   return { ways: [...ways, ...(await findJoinTokens(db, host))], sinceMs };
 }
 
-/** For a host in no pool. A removal deletes a membership, and so does a restore, which leaves a row that never had a secret. */
+/**
+ * Returns whether a host that is in no pool was added by an operator. A missing membership does not prove that, because
+ * a removal deletes the membership. So does a restore, which leaves a row that never received a secret.
+ */
 async function wasAddedByOperator({ vault }: Basics, db: Db, { id, status }: HostRecord): Promise<boolean> {
   if (status !== 'removed' && status !== 'evicted') return true;
   if ((await listRecorded(db, 'host.added', [id])).length > 0) return true;
@@ -76,8 +89,9 @@ async function wasAddedByOperator({ vault }: Basics, db: Db, { id, status }: Hos
 }
 
 /**
- * When each pool got a token that ended all others, if the host was locked out by then. A token with an overlap is
- * routine, so nobody has kept it from the stolen machine.
+ * Returns, by pool, when an operator issued a token that revoked all earlier ones, if the host was locked out by then.
+ * A token that overlaps with its predecessor does not count: that is a routine rotation, so nobody will have kept the
+ * new token away from the stolen machine.
  */
 async function findReplacedTokens(db: Db, host: string): Promise<Map<string, number>> {
   const lockouts = ['host.evicted', 'host.removed', 'host.suspended'];
@@ -101,7 +115,11 @@ async function findReplacedTokens(db: Db, host: string): Promise<Map<string, num
   return replaced;
 }
 
-/** An eviction deletes the host's row of a token, and archiving deletes its audit record, so this reads both. */
+/**
+ * Returns the join tokens that the host shares with other hosts. The rows of one token are recognized by their common
+ * expiry. Reads both the token rows and the audit log, because an eviction deletes the host's row, and archiving
+ * deletes the audit record.
+ */
 async function findJoinTokens(db: Db, host: string): Promise<WayIn[]> {
   const rows = db.selectFrom('join_tokens');
   const own = rows.select('expires_at').where('host', '=', host);
@@ -122,7 +140,7 @@ async function findJoinTokens(db: Db, host: string): Promise<WayIn[]> {
     .map(([expiresAtMs, hosts]) => ({ method: 'join-token', hosts, expiresAtMs }));
 }
 
-/** The hosts that can still join with one of these join tokens. */
+/** Returns the hosts that can still join with one of the join tokens in `ways`. */
 export async function listInvited({ clock }: Basics, db: Db, ways: readonly WayIn[]): Promise<string[]> {
   const rows = await listTokenRows(db, ways);
   return rows.filter((row) => row.state === 'live' && row.expires_at > clock.now()).map(({ host }) => host);
@@ -141,7 +159,10 @@ async function listTokenRows(db: Db, ways: readonly WayIn[]): Promise<TokenRow[]
   return found.flat();
 }
 
-/** The joins of the hosts that may have used these ways. Skips former members of a pool that cannot return. */
+/**
+ * Returns the joins of the hosts that may have used the compromise's ways in, oldest first. Where the audit log lacks a
+ * join, it is derived from the host's rows. Skips former members of a pool that cannot return.
+ */
 export async function listJoins({ vault }: Basics, db: Db, { ways, sinceMs }: Compromise): Promise<Join[]> {
   const newer = db.selectFrom('hosts').select(['id', 'status', 'added_at']).where('added_at', '>=', sinceMs);
   const rows = ways.some((way) => 'pool' in way) ? await newer.where('status', '<>', 'invited').execute() : [];
