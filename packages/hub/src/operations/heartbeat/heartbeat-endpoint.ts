@@ -1,6 +1,10 @@
 /**
- * Connects `receiveHeartbeat` to the bare HTTP server. Every host sends a heartbeat every few seconds, and a framework would cost as
- * much as the work itself (bench/heartbeat.ts).
+ * The HTTP layer for heartbeats, the requests in which each agent reports its state and fetches changes. It reads and
+ * validates the body, applies rate limits and records metrics, while `receiveHeartbeat` does the rest. A report that is
+ * unchanged is taken from a cache instead of being sent and parsed again.
+ *
+ * Heartbeats bypass Fastify and use the bare HTTP server. Every host sends one every few seconds, and a framework would
+ * cost as much as the work itself (bench/heartbeat.ts).
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { RollcallError } from '@rollcall/core/errors';
@@ -25,11 +29,15 @@ export interface BodyCheck {
 
 type HeartbeatEndpoint = (request: IncomingMessage, response: ServerResponse) => void;
 
+/** Returns whether the request is for the heartbeat route. */
 export function isHeartbeat({ method, url }: IncomingMessage): boolean {
   return url === routes.heartbeat.path && method === routes.heartbeat.method;
 }
 
-/** `compileCheck` is called at the first heartbeat, because Fastify has no compiler before it is ready. */
+/**
+ * Returns the request handler for heartbeats. It turns errors into HTTP error responses. `compileCheck` is called at
+ * the first heartbeat, because Fastify has no schema compiler before it is ready.
+ */
 export function createHeartbeatEndpoint(hub: Hub, compileCheck: () => BodyCheck): HeartbeatEndpoint {
   const { clock, counts, log, registry } = hub;
   const limit = createSenderLimit(registry);
@@ -65,7 +73,7 @@ export function createHeartbeatEndpoint(hub: Hub, compileCheck: () => BodyCheck)
       (text) => {
         counts.heartbeatSeconds.observe((clock.monotonic() - startedAt - waitedMs) / 1_000);
         counts.add('heartbeats', 'ok');
-        // A refusal must not show that the sender had passed authentication before.
+        // Set this header only on success. A refusal must not reveal that the sender passed authentication.
         if (digest !== undefined) response.setHeader(REPORT_HEADER, digest);
         sendText(response, text);
       },

@@ -1,8 +1,11 @@
 /**
  * Rate limits for heartbeats. Limits apply per host and credential type, never per address alone, because thousands of
- * hosts may share a load balancer. Each agent instance has its own budget, so an attacker with a stolen token cannot
- * starve the real host. The attacker does not know the agent's instance id and has to invent new ones. Known instances
- * keep their slots, and new ones share a per-network limit (docs/design/identity.md#rate-limits).
+ * hosts may share a load balancer.
+ *
+ * Each agent instance (one run of an agent, with a random id) has its own token bucket, so an attacker with a stolen
+ * token cannot starve the real host. The attacker does not know the agent's instance id and has to invent new ones. A
+ * host has a fixed number of slots for buckets. Known instances keep their slots, and new ones share a per-network
+ * limit (docs/design/identity.md#rate-limits).
  */
 import { limits } from '@rollcall/core/limits';
 import { networkOf } from '@rollcall/protocol';
@@ -27,7 +30,8 @@ const NEW_UNLISTED_HOSTS_BURST = 10_000;
 type SenderLimit = (sender: Sender, instance: string, from: string, nowMs: number) => number;
 
 /**
- * Each credential type has a separate limit, so an attacker with a weak credential cannot exhaust the agent's budget.
+ * Returns the rate limiter for all heartbeats. Each credential type has a separate limit, so an attacker with a weak
+ * credential cannot exhaust the agent's budget.
  */
 export function createSenderLimit(registry: Pick<Registry, 'get'>): SenderLimit {
   const certificate = createHeartbeatLimit(inEntries('certificateBudget'));
@@ -55,7 +59,7 @@ interface HeartbeatLimit<Host> {
   take(entry: Host, instance: string, from: string, nowMs: number): number;
 }
 
-/** For senders with a shared token that name an unknown host, or none. */
+/** The limit for senders that authenticate with a shared token, and specify an unknown host or no host. */
 interface UnlistedHeartbeatLimit {
   take(declaredHost: string | null, instance: string, from: string, nowMs: number): number;
 }
@@ -72,7 +76,10 @@ const ofUnlisted: SlotLimits = {
   newClients: { perSecond: NEW_UNLISTED_HOSTS_PER_SECOND, burst: NEW_UNLISTED_HOSTS_BURST },
 };
 
-/** After this long, the slots of other instances have expired and the limit on new instances has refilled. */
+/**
+ * Once a single instance has been sending for this long, the slots of other instances have expired and the limit on new
+ * instances has refilled. The host's state can then shrink to a single bucket.
+ */
 const ALONE_MS = Math.max(limits.heardKeptMs, limits.heartbeatInstancesPerHost * limits.newInstanceEveryMs);
 
 interface Budgets<Host> {
@@ -80,7 +87,10 @@ interface Budgets<Host> {
   set(host: Host, budget: HeartbeatBudget): void;
 }
 
-/** For credentials that nearly every host uses, because a `WeakMap` of a whole fleet is slow to read and to collect. */
+/**
+ * Stores budgets in a field of each registry entry. This is for credentials that nearly every host uses, because a
+ * `WeakMap` of a whole fleet is slow to read and to garbage collect.
+ */
 function inEntries(field: 'tokenBudget' | 'certificateBudget'): Budgets<HostEntry> {
   return {
     get: (entry) => entry[field],
@@ -90,7 +100,11 @@ function inEntries(field: 'tokenBudget' | 'certificateBudget'): Budgets<HostEntr
   };
 }
 
-/** The budget of a removed host is garbage collected with its entry. */
+/**
+ * Creates the limit for registered hosts with one credential type. To save memory, a host starts with a single bucket,
+ * and gets a table of slots only when a second instance appears. The budget of a removed host is garbage collected with
+ * its entry.
+ */
 export function createHeartbeatLimit<Host extends object>(byHost: Budgets<Host> = new WeakMap()): HeartbeatLimit<Host> {
   return {
     take(entry, instance, from, nowMs) {
@@ -113,6 +127,7 @@ export function createHeartbeatLimit<Host extends object>(byHost: Budgets<Host> 
   };
 }
 
+/** Converts a host's single bucket to a table of slots that contains it. */
 function toBuckets(only: OnlyInstance): InstanceBuckets {
   const buckets = createSlots<Bucket>(ofOneHost, only.sinceMs);
   const network = networkOf(only.from);
@@ -122,8 +137,9 @@ function toBuckets(only: OnlyInstance): InstanceBuckets {
 }
 
 /**
- * Anyone with the shared token can claim any name. Budgets are therefore keyed by network and name, or by network and
- * instance if there is no name. They are independent of each other as long as slots are free.
+ * Creates the limit for unregistered hosts. Anyone with the shared token can claim any name, so budgets are keyed by
+ * network and name, or by network and instance if there is no name. They are independent of each other as long as slots
+ * are free.
  */
 export function createUnlistedHeartbeatLimit(): UnlistedHeartbeatLimit {
   let byHost: ClientSlots<InstanceBuckets> | undefined;
@@ -144,6 +160,7 @@ export function createUnlistedHeartbeatLimit(): UnlistedHeartbeatLimit {
   };
 }
 
+/** Charges one heartbeat to the instance's bucket. Returns 0 if it is allowed, or the retry delay in milliseconds. */
 function takeForInstance(instances: InstanceBuckets, instance: string, from: string, nowMs: number): number {
   let bucket = renewSlot(instances, instance, nowMs);
   if (bucket === undefined) {

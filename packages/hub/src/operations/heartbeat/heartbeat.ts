@@ -1,6 +1,12 @@
 /**
- * Handles `POST /v1/heartbeat`. A heartbeat that changes nothing is served from memory. Any change that the response
- * reports, such as a new pin, is committed before the response is sent.
+ * Handles `POST /v1/heartbeat`, the request in which each agent regularly reports its state and fetches changes. The
+ * hub authenticates the sender, records its report, and then lets each subsystem in `subjects` add to the response.
+ *
+ * Several agent instances may claim to be the same host, for example after a disk was cloned. The hub tracks one of
+ * them. A heartbeat is "followed" if it comes from that instance and uses the host's strongest credential.
+ *
+ * A heartbeat that changes nothing is served from memory. Any change that the response reports, such as a newly pinned
+ * host key, is committed before the response is sent.
  */
 
 import type { IncomingMessage } from 'node:http';
@@ -73,9 +79,13 @@ import { answerProofs, withProvenTokens } from './verify-proofs.ts';
 
 type Deps = Using<'liveness' | 'evidence'>;
 
+/** Returns one subsystem's fields of the response, as a JSON fragment. */
 type Subject = (hub: Hub, heartbeat: RecordedHeartbeat, settled?: SettledSecrets) => Part;
 
-/** For a subject that visits each secret of the host. `short` gives the same part while those are settled. */
+/**
+ * Wraps a subject that visits each secret of the host. While those secrets are settled, which means that nothing about
+ * them has changed (see `settled-secrets.ts`), the cheaper `short` returns the same result as `full`.
+ */
 function perSecret(
   full: Subject,
   short: (settled: SettledSecrets, hub: Hub, heartbeat: RecordedHeartbeat) => Part,
@@ -96,7 +106,7 @@ const subjects: readonly Subject[] = [
   answerAdoptions,
   // Before the deliveries, so that they include the correction.
   perSecret(correctAssignments, () => ''),
-  // Also before them, so that they include the assignment for which a program restarts.
+  // Restart slots also come before the deliveries, so that those include the assignment for which a program restarts.
   perSecret(grantUnlessEdited, () => NO_TURNS),
   announceCutovers,
   perSecret(sendDeliveries, () => NO_DELIVERIES),
@@ -116,7 +126,11 @@ const subjects: readonly Subject[] = [
   sendAuditCheckpoint,
 ];
 
-/** Authenticates the sender, records its report, and returns the response as JSON. */
+/**
+ * Authenticates the sender, records its report, and returns the response as JSON. Calls `readBody` only after
+ * authentication. A sender that has only a shared token receives no secrets. Throws `unauthenticated`, `host_mismatch`
+ * if the body specifies a different host than the credential, and the errors of `readBody`.
+ */
 export async function receiveHeartbeat(
   hub: Hub,
   request: IncomingMessage,
@@ -125,8 +139,8 @@ export async function receiveHeartbeat(
   let sender = await authenticateAndNote(hub, request, routes.heartbeat.path);
   const body = await readBody(sender);
   if (sender.authMethod !== 'shared-token' && sender.certificate === null) {
-    const noting = recordUnreadCertificate(hub, sender.entry, request.socket);
-    if (noting !== undefined) await noting;
+    const recording = recordUnreadCertificate(hub, sender.entry, request.socket);
+    if (recording !== undefined) await recording;
   }
   const time = hub.clock.read();
   assertStillAccepted(hub, sender, time.nowMs);
@@ -139,7 +153,8 @@ export async function receiveHeartbeat(
     recordDeclaredLiveness(hub, { sender, body, from, time });
     return respond(hub, time, { state: 'none' }, NO_DELIVERIES);
   }
-  // Tokens in headers are no part of the report, so they can change while it stays the same.
+  // Use the cache only if the heartbeat has no tokens in its headers. Those are not part of the report, so they can
+  // change while the report stays the same.
   const cached = body.proofs?.length && sender.tokens.length === 0 ? body[CACHED] : undefined;
   const inputs = cached && readInputs(hub, sender);
   const settled = inputs && findSettled(hub, { sender, body, from, time }, cached?.settled, inputs);
@@ -158,6 +173,7 @@ export async function receiveHeartbeat(
   return answerHeartbeat(hub, heartbeat, settled);
 }
 
+/** Collects the fields of all subjects, and returns the response as JSON. */
 async function answerHeartbeat(hub: Hub, heartbeat: RecordedHeartbeat, settled?: SettledSecrets): Promise<string> {
   const { sender, body, time, pin } = heartbeat;
   let isSettled = isStillSettled(hub, sender, settled);
@@ -169,11 +185,17 @@ async function answerHeartbeat(hub: Hub, heartbeat: RecordedHeartbeat, settled?:
       fields += typeof part === 'string' ? part : await part;
       if (typeof part !== 'string') isSettled &&= isStillSettled(hub, sender, settled);
     }
-    // The host would refuse the parts that a replaced key has signed, so answer again, as after a lost response.
+    // If the hub key was replaced meanwhile, the host would refuse the parts that the old key signed. In that case,
+    // build the response again, as if the first one had been lost.
     if (hub.hubKey.serial === serial) return respond(hub, time, pin, fields, body.bundle);
   }
 }
 
+/**
+ * Records what the hub can believe of a heartbeat, and returns the state of the host's pinned key. A replayed
+ * heartbeat, or one from an earlier incarnation of the host, is ignored. `isStored` means that the full report was
+ * stored.
+ */
 async function recordHeartbeat(
   hub: Deps,
   heartbeat: ReceivedHeartbeat,
@@ -187,15 +209,16 @@ async function recordHeartbeat(
     return { pin: pinForIgnored(hub, entry) };
   }
   const strength = evaluateSender(hub, sender);
-  // From any instance, or an attacker who is the current one could keep the hub from requiring the certificate.
+  // Record this for any instance. Otherwise an attacker who runs the tracked instance could keep the hub from requiring
+  // the certificate.
   if (isOwnCertificate(entry, sender.certificate)) entry.certificateExpiresAt ??= sender.certificate.notAfterMs;
   const instance = followInstance(hub, heartbeat, strength);
   if (instance.kind === 'replay') return { pin: pinForIgnored(hub, entry) };
   if (instance.kind === 'clone') await recordClone(hub, heartbeat);
 
-  // A published key changes no pin without an operator, so any credential may publish one.
+  // Publishing a key changes no pin without an operator, so any credential may publish one.
   const pin = await evaluateHostKey(hub, heartbeat);
-  // If an operator had approved this key, the host has just begun a new incarnation.
+  // If an operator had approved this key, pinning it has just started a new incarnation of the host.
   if (isFormer()) return { pin };
   await seeHostToken(hub, sender);
   const isBelieved = strength === 'strongest';
@@ -212,16 +235,17 @@ async function recordHeartbeat(
       recordWeakerLiveness(hub, heartbeat);
     }
   }
-  // Another instance leaves signs of a clone, which other replicas need too.
+  // Always mark the entry for saving. A second instance leaves signs of a clone, which other replicas need too.
   entry.dirty = true;
   if (isFollowed) recordInventory(heartbeat);
   return { pin, isFollowed, isStored };
 }
 
 /**
- * Records everything that can end a phase. Proofs count from every instance, or an attacker sending heartbeats in
- * parallel could keep the host from switching. Status comes from one instance only, so that it does not flap.
- * Returns `false` if the disk is full.
+ * Records all evidence that can complete a rotation phase. Returns `false` if the database's disk is full.
+ *
+ * Proofs of token versions count from every instance. Otherwise an attacker who sends heartbeats in parallel could keep
+ * the host from switching. The status report comes from the followed instance only, so that it does not flap.
  */
 async function recordClaims(hub: Deps, heartbeat: ReceivedHeartbeat, isFollowed: boolean): Promise<boolean> {
   recordVersions(hub, heartbeat);
@@ -233,13 +257,17 @@ async function recordClaims(hub: Deps, heartbeat: ReceivedHeartbeat, isFollowed:
     return true;
   } catch (error) {
     if (findDatabaseFailure((error as { code?: string }).code) !== 'full') throw error;
-    // The host still needs its lease, and repeats its claims. It goes offline, so that no phase ends on its old report.
+    // Respond anyway, because the host still needs its lease, and will repeat its claims. The host comes to count as
+    // offline, so that no phase completes based on its old report.
     postpone(hub, 'the hub cannot store the report of a host', heartbeat.sender.entry.id, error);
     return false;
   }
 }
 
-/** Concatenates JSON strings, because the statements are shared by all hosts and already serialized. */
+/**
+ * Builds the response by concatenating JSON strings, because the hub's signed statements are shared by all hosts and
+ * already serialized.
+ */
 function respond(
   hub: Using<'liveness' | 'keys'>,
   time: HubTime,
@@ -255,7 +283,10 @@ function respond(
   return `{"time":"${now}"${unconfirmed},"nextHeartbeatMs":${heartbeatMs},"pin":${JSON.stringify(pin)}${fields},"statements":${statements}}`;
 }
 
-/** Hosts test a new database login only in the accept phase, in which the issuer can tell their logins from those of programs. */
+/**
+ * Returns the `testLogins` field, which asks the host to test new database logins. Hosts test only in the accept phase,
+ * in which the issuer can tell their logins apart from those of programs.
+ */
 function requestLoginTests({ secrets, registry }: Caches, { body: { logins } }: ReceivedHeartbeat): Part {
   const due = logins?.map(({ secret }) => secret).filter((secret) => secrets.rotation(secret)?.phase === 'accept');
   if (!due?.length) return '';

@@ -1,4 +1,9 @@
-/** Records a host's liveness and used versions in memory. Both are written to the database in batches. */
+/**
+ * Updates a host's in-memory registry entry from a heartbeat: that the host is online, the state of its certificates,
+ * and which versions of its secrets it uses. The hub uses the versions to notice a host that has reverted to an older
+ * one. `heartbeat.ts` chooses among these functions according to how strong the sender's credential is. The entries are
+ * written to the database later, in batches.
+ */
 
 import { isDeepStrictEqual } from 'node:util';
 import { errorTable } from '@rollcall/core/errors';
@@ -19,6 +24,10 @@ import { MASTER } from '../../secrets/versions/secrets.ts';
 
 const NONE: HostEntry['unprovenServers'] = [];
 
+/**
+ * Records that the host is online, with its agent version, certificate state and clock skew. Call it only for a
+ * heartbeat from the tracked agent instance with the host's strongest credential.
+ */
 export function recordLiveness(hub: Using<'liveness'>, { sender, body, from, time }: ReceivedHeartbeat): void {
   const { entry, version } = sender;
   setSeen(hub, entry, { sender, body, from, time });
@@ -47,7 +56,10 @@ export function recordLiveness(hub: Using<'liveness'>, { sender, body, from, tim
   }
 }
 
-/** Records only that the host is online. The sender's clock must not help to confirm the hub's time. */
+/**
+ * Records only that the host is online, for a heartbeat with a weaker credential than the host's strongest. Clears the
+ * clock skew, because such a sender's clock must not help to confirm the hub's time.
+ */
 export function recordWeakerLiveness(hub: Using<'liveness'>, heartbeat: ReceivedHeartbeat): void {
   const { entry, certificate } = heartbeat.sender;
   setSeen(hub, entry, heartbeat);
@@ -55,7 +67,10 @@ export function recordWeakerLiveness(hub: Using<'liveness'>, heartbeat: Received
   entry.skewMs = null;
 }
 
-/** A heartbeat with only a shared token updates a host only if that host has no stronger credential. */
+/**
+ * Records a heartbeat that is authenticated only by a shared token, and so merely claims a host id. It marks the host
+ * as online only if the host is active and has no stronger credential. Otherwise it records the use of a weaker one.
+ */
 export function recordDeclaredLiveness(hub: Using<'liveness'>, heartbeat: ReceivedHeartbeat<SharedTokenCaller>): void {
   const { sender, time } = heartbeat;
   const entry = sender.declaredHost === null ? undefined : hub.registry.get(sender.declaredHost);
@@ -90,7 +105,10 @@ function setAgentVersion(entry: HostEntry, { agent }: ReceivedHeartbeat['body'])
   if (entry.agentVersion !== agent.version) entry.agentVersion = intern(agent.version);
 }
 
-/** Records that a host switched back to an old version, which blocks the rotation. Only a believed sender lifts that. */
+/**
+ * Records that a host sent an old version after it had switched, which blocks the rotation. Any sender can set this
+ * mark, but only one with the host's strongest credential (`isBelieved`) can lift it.
+ */
 export function recordOldVersions({ sender, time: { monotonicMs } }: ReceivedHeartbeat, isBelieved: boolean): void {
   const { entry, version, tokens } = sender;
   if (version !== null && isBehind(entry, version)) entry.presentedOld = { version, monotonicMs };
@@ -116,13 +134,15 @@ export function recordVersions(hub: Caches, heartbeat: ReceivedHeartbeat): void 
   const isLate = current?.instance === body.instance && body.seq < current.seq;
   if (isLate) return;
 
-  // Anyone with the old master key can derive the old host token, but has neither a certificate nor the instance id.
+  // Anyone with the old master key can derive the old host token, so that token alone does not prove a reversion. Such
+  // an attacker has neither a certificate nor the instance id.
   const verified = !isMasterBehind || sender.authMethod === 'mtls' || current?.instance === body.instance;
   const isOnline = verified || isHostFresh(entry, time.monotonicMs);
   const useOf = (secret: string, used: number): VersionUse => {
     return { secret, version: used, verified, isTokenOnly: false, address, incarnation, atMs: time.nowMs };
   };
-  // The host's row already has its master key version, so a record begins only when the host falls behind.
+  // The host's row already contains its master key version, so a separate record starts only when the host falls
+  // behind.
   if (version !== null && (isMasterBehind || usedVersionOf(entry, MASTER)?.reversion)) {
     const reversion = usedVersionOf(entry, MASTER)?.reversion ?? null;
     const before = { secret: MASTER, had: entry.provenVersion ?? version, isHadVerified: true, reversion };
@@ -134,7 +154,7 @@ export function recordVersions(hub: Caches, heartbeat: ReceivedHeartbeat): void 
     const use = useOf(secret, file?.version ?? sent);
     return file === undefined ? use : { ...use, tokenFile: file.name };
   });
-  // A host that no longer sends a token at all is repaired too.
+  // A reverted host that no longer sends the token at all also counts as repaired.
   for (const { secret, reversion } of entry.usedVersions?.secrets ?? []) {
     if (reversion === null || secret === MASTER || findBySecret(tokens, secret) !== undefined) continue;
     if (findBySecret(body.proofs ?? [], secret) === undefined)
@@ -147,7 +167,8 @@ export function recordVersions(hub: Caches, heartbeat: ReceivedHeartbeat): void 
 function findOverwritten(hub: Caches, { sender, body }: ReceivedHeartbeat, secret: string, sent: number) {
   for (const { name, problem, digest } of filterBySecret(body.tokenFiles ?? [], secret)) {
     if (problem !== 'token_file_drifted' && problem !== 'token_file_in_the_way') continue;
-    // The agent may never have written a file that is in the way. With an accepted version, that file only lags.
+    // Ignore accepted versions in a file that is "in the way". The agent may never have written that file, so it only
+    // lags behind.
     const accepted = problem === 'token_file_drifted' ? hub.secrets.accepts(secret) : [];
     const version = versionIn(hub, sender, secret, digest, [...accepted, ...hub.secrets.disabled(secret)]);
     if (version !== null && version < sent) return { name, version };
@@ -155,13 +176,18 @@ function findOverwritten(hub: Caches, { sender, body }: ReceivedHeartbeat, secre
   return undefined;
 }
 
-/** Call after `isReissuing` is set. That flag has a column, so a failed probe still holds a rotation after a restart. */
+/**
+ * Records the host's servers that are not yet proven to serve the current certificate, and sets `isReissuing` if a
+ * probe failed or is pending. That flag is stored in the database, so it still blocks a rotation after a hub restart.
+ * Call this after the heartbeat's own `isReissuing` value is set.
+ */
 function recordServers(entry: HostEntry, body: HeartbeatBody): void {
   const servers = listUnproven(body);
   if (!isDeepStrictEqual(entry.unprovenServers, servers)) entry.unprovenServers = servers;
   entry.isReissuing ||= servers?.some(({ result }) => result !== 'unprobed') === true;
 }
 
+/** Returns the servers without a current probe result, or `undefined` if the agent is too old to report them. */
 function listUnproven({ served, bundle, reissuing, ticketStamp }: HeartbeatBody): HostEntry['unprovenServers'] {
   // Agents up to 0.3.0 send neither field.
   if (served === undefined) return ticketStamp === undefined ? undefined : NONE;

@@ -1,6 +1,8 @@
 /**
- * Lets an unchanged heartbeat skip the work for each secret (docs/design/replicas.md#heartbeats). The secrets of a host
- * are settled if that work has changed nothing and has nothing left to do. They stay settled while its inputs are the same.
+ * A cache that lets an unchanged heartbeat skip the processing of each of the host's secrets
+ * (docs/design/replicas.md#heartbeats). The secrets of a host are "settled" if a full run of that processing changed
+ * nothing and has nothing left to do. They stay settled while the report and the other inputs are the same. The term is
+ * unrelated to settled callers in a rotation.
  */
 import type { IncomingMessage } from 'node:http';
 import { limits } from '@rollcall/core/limits';
@@ -21,21 +23,27 @@ import { answerProofs } from './verify-proofs.ts';
 type Deps = Using<'evidence'>;
 type Inputs = readonly unknown[];
 
+/** The results of the last full run, which later heartbeats with the same report reuse. */
 export interface SettledSecrets {
   readonly inputs: Inputs;
-  /** The versions that the report proves. */
+  /** The token versions that the report proves the host to have. */
   readonly tokens: readonly PresentedToken[];
-  /** Those that a rotation retires. Each use of them is evidence. */
+  /** The tokens whose version a rotation is retiring. Each use of them must be recorded as evidence. */
   readonly retiring: readonly PresentedToken[];
-  /** The metrics of the others. */
+  /** The metric counters of the other tokens. */
   readonly counters: readonly { count: number }[];
-  /** The usage that is evidence each time it is reported. */
+  /** The verifiers' usage reports that must be recorded as evidence each time that they are sent. */
   readonly usage: readonly VerifierUsage[];
+  /** The host's assignments for secrets that are being rotated. */
   readonly rotating: readonly AssignmentEntry[];
+  /** The cached response fields from `answerProofs`. */
   readonly proofsAnswer: string;
 }
 
-/** The inputs of the skipped steps, besides the report. A change replaces these objects, so their identity is enough. */
+/**
+ * Returns the inputs of the skipped steps, other than the report. A change replaces these objects, so comparing their
+ * identity is enough.
+ */
 export function readInputs(hub: Deps, { entry, version, authMethod }: AuthenticatedHost): Inputs {
   return [
     version,
@@ -53,7 +61,7 @@ export function readInputs(hub: Deps, { entry, version, authMethod }: Authentica
   ];
 }
 
-/** Returns `last` if it applies to this heartbeat. */
+/** Returns `last` if it still applies to this heartbeat, or `undefined` if the heartbeat needs full processing. */
 export function findSettled(
   hub: Deps,
   { sender: { entry }, time }: ReceivedHeartbeat,
@@ -61,7 +69,8 @@ export function findSettled(
   inputs: Inputs,
 ): SettledSecrets | undefined {
   if (last === undefined || !isSame(last.inputs, inputs) || hub.restartTurns.hasTurn(entry.id)) return undefined;
-  // Other instances and replicas set these two in place, and only the full steps clear them.
+  // Other agent instances and replicas modify these two fields in place, which `inputs` does not show. Only full
+  // processing clears them.
   for (const { sentOther, delivery } of entry.assignments) {
     if (sentOther?.isLast) return undefined;
     if (delivery !== null && time.monotonicMs - delivery.sealedAt >= limits.resealMs) return undefined;
@@ -69,12 +78,18 @@ export function findSettled(
   return last;
 }
 
-/** Call after each wait, because the inputs may have changed meanwhile. */
+/**
+ * Returns whether `settled` exists and its inputs are unchanged. Call it after each `await`, during which they may
+ * change.
+ */
 export function isStillSettled(hub: Deps, sender: AuthenticatedHost, settled: SettledSecrets | undefined): boolean {
   return settled !== undefined && isSame(settled.inputs, readInputs(hub, sender));
 }
 
-/** Has the effect of `withProvenTokens`. */
+/**
+ * Records the use of the cached tokens, and returns the sender with those tokens. This has the same effect as
+ * `withProvenTokens`, without verifying the proofs again.
+ */
 export function repeatProofs(
   hub: Deps,
   sender: AuthenticatedHost,
@@ -86,7 +101,10 @@ export function repeatProofs(
   return { ...sender, tokens };
 }
 
-/** Call after recording a heartbeat in full, with the `inputs` from before. */
+/**
+ * Returns the cache entry for later heartbeats, or `undefined` if the host's secrets are not settled. Call it after
+ * recording a heartbeat in full, with the `inputs` that were read before the recording.
+ */
 export function settle(hub: Deps, heartbeat: ReceivedHeartbeat, inputs: Inputs): SettledSecrets | undefined {
   const { sender, body } = heartbeat;
   const { entry, tokens } = sender;
@@ -128,12 +146,12 @@ function isUpToDate(hub: Deps, { sender: { entry, version, tokens }, body }: Rec
   );
 }
 
-/** Whether a skipped step has something to say, or would act differently at a later time. */
+/** Returns whether a step that would be skipped has something to send, or would act differently at a later time. */
 function hasOpenWork(hub: Deps, { sender: { entry }, body }: ReceivedHeartbeat): boolean {
   return (
     hub.trust.problem !== null ||
     entry.pinState === 'unreadable' ||
-    // The versions of an overtaken heartbeat are not recorded.
+    // A newer heartbeat overtook this one, so this one's versions were not recorded.
     entry.instances.current?.seq !== body.seq ||
     entry.usedVersions?.secrets.some(({ reversion }) => reversion !== null) === true ||
     findDueScan(hub, entry) !== undefined ||

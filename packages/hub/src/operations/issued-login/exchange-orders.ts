@@ -1,4 +1,9 @@
-/** The issuers' part of a heartbeat: stores their reports, and sends the orders that they lack. */
+/**
+ * Handles the `issuers` field of a heartbeat. An issuer is the component of one agent that creates and disables the
+ * credentials of a database login or an API key. The hub stores each issuer's report, and sends it the desired state if
+ * the issuer does not have it yet. The desired state lists the state that each version should have, and is called
+ * `order` in the protocol.
+ */
 
 import { findNewRefusals } from '@rollcall/core/internal/issuer-refusals';
 import { hasLostLogin, settleEnding } from '@rollcall/core/internal/passes';
@@ -34,8 +39,13 @@ type Deps = Using<'evidence' | 'keys'>;
 type Offer = NonNullable<HeartbeatBody['issuers']>[number];
 type Answers = NonNullable<HeartbeatAnswer['issuers']>;
 
+/**
+ * Returns the `issuers` field of the heartbeat response. Returns an empty string if the host has no issuers, or if the
+ * sender is not the tracked agent instance. A failure for one issuer is logged, and omits only that issuer's answer.
+ */
 export function exchangeOrders(hub: Deps, { sender: { entry }, body, isFollowed }: RecordedHeartbeat): Part {
-  // No orders until a restore is accepted, because the database may want a state that the other system has left.
+  // Send no desired state until a restore is accepted. The restored database may ask for a state that the external
+  // system has already left behind.
   if (body.issuers === undefined || !isFollowed || hub.trust.problem !== null) return '';
   const answers = body.issuers.map((offer) =>
     exchange(hub, entry, offer).catch((error: unknown) =>
@@ -47,9 +57,13 @@ export function exchangeOrders(hub: Deps, { sender: { entry }, body, isFollowed 
 
 type DueOrder = KeyedOrder & { readonly fingerprint: string };
 
-/** An order without versions tells the issuer of a deleted secret to forget its values. */
+/** The final desired state. It has no versions, which tells the issuer of a deleted secret to forget its values. */
 const LAST_ORDER: IssuerOrder = { versions: [], rotation: null, phase: null, request: null, everyMs: 60_000 };
 
+/**
+ * Stores one issuer's report, and returns its answer: the encrypted desired state, only the secret's name if the issuer
+ * already has that state, or an empty list if the hub has nothing that it may send to this host.
+ */
 async function exchange(
   hub: Deps,
   entry: HostTrust,
@@ -69,7 +83,10 @@ async function exchange(
   return [{ secret, order: sealOrder(due, { host: entry.id, secret, nonce }, keys) }];
 }
 
-/** Reads the database instead of the cache, because an order from a replica that lags would undo a newer one. */
+/**
+ * Returns the current desired state, or `undefined` if this host may not act as the secret's issuer. Reads the database
+ * instead of the cache, because a state from a lagging replica would undo a newer one.
+ */
 async function readOrder(
   hub: Deps,
   db: Db,
@@ -78,13 +95,16 @@ async function readOrder(
 ): Promise<(DueOrder & { issuer: IssuerRecord }) | undefined> {
   const issuer = await findIssuer(hub, db, secret);
   if (issuer?.host !== entry.id || !mayReceiveSecrets(entry)) return undefined;
-  // A restore must not give the versions back to a host that an operator has replaced.
+  // After a restore, the versions must not be sent to a host that an operator has since replaced as the issuer.
   if (await isFormerIssuer(hub, db, entry, secret)) return undefined;
   const order = decideOrder(await readOrderFacts(hub, db, secret, issuer), hub.clock.now());
   return { ...keyOrder(hub, entry, secret, order), issuer };
 }
 
-/** A missing record alone is no deletion, because a restore can lose it. */
+/**
+ * Returns `LAST_ORDER` if the host's removal as the issuer is on record, and otherwise `undefined`. A missing issuer
+ * record alone does not prove a deletion, because a restore can lose the record.
+ */
 async function readLastOrder(hub: Deps, db: Db, entry: HostTrust, secret: string): Promise<DueOrder | undefined> {
   return (await isFormerIssuer(hub, db, entry, secret)) ? keyOrder(hub, entry, secret, LAST_ORDER) : undefined;
 }
@@ -93,11 +113,16 @@ async function isFormerIssuer({ vault }: Deps, db: Db, { id }: HostTrust, secret
   return (await listRemovedGrants(db, vault))?.includes(`issuer ${secret} ${id}`) === true;
 }
 
+/** Adds the key with which the issuer must encrypt its report. The key is specific to this desired state. */
 function keyOrder(hub: Deps, entry: HostTrust, secret: string, order: IssuerOrder): DueOrder {
   const replyKey = deriveReplyKey(hub, entry, 'issuer_orders', { secret, order: JSON.stringify(order) });
   return { order, replyKey, fingerprint: entry.pinFingerprint };
 }
 
+/**
+ * Stores the issuer's report as evidence, accepts a newly created value, and wakes the rotation if something changed.
+ * Ignores a report that does not answer the current desired state.
+ */
 async function recordReport(hub: Deps, entry: HostTrust, secret: string, sealed: string): Promise<void> {
   const stored = await transact(hub.db, async (tx) => {
     const due = await readOrder(hub, tx, entry, secret);
@@ -126,7 +151,11 @@ async function recordReport(hub: Deps, entry: HostTrust, secret: string, sealed:
   hub.nudgeRotation();
 }
 
-/** After a restore, hosts that may be ahead get the new version only when it has passed the issuer's tests. */
+/**
+ * In the accept phase, assigns the version that has passed the issuer's tests to the hosts that lack it, and returns
+ * whether it issued any assignment. After a restore, hosts that may be ahead of the hub receive a new version only
+ * then.
+ */
 async function issueTestedVersion(
   hub: Deps,
   tx: Tx,
@@ -142,12 +171,13 @@ async function issueTestedVersion(
   return waiting.length > 0 && issueAssignments(hub, tx, secret, waiting, { isTested: true });
 }
 
+/** Records the accepted and refused logins that are new in the issuer's report. */
 function recordCallers(hub: Deps, secret: string, issuer: IssuerRecord, { usage, refuses }: IssuerEvidence): void {
   const { host, evidence: before } = issuer;
   for (const refusal of findNewRefusals(before?.usage?.refusals, usage?.refusals)) {
     const { version, address, userAgent, count, isVersionValid } = refusal;
     if (!hub.secrets.versions(secret).some((one) => one.version === version)) continue;
-    // A late report must not bring back the refusals that the detour has cleared.
+    // A late report must not restore the refusals that a temporary move to the second login has cleared.
     if (hasLostLogin(issuer, version)) continue;
     const use = { verifier: issuerId(host), address, userAgent, count, atMs: hub.clock.now(), host: null };
     hub.refused.note(secret, version, { ...use, ...(isVersionValid && { isVersionValid }) });

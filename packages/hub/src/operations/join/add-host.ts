@@ -1,4 +1,8 @@
-/** Adds hosts to the registry, and issues their join tokens. */
+/**
+ * The operator commands that add hosts to the registry and issue join tokens: `host add`, `host rejoin` and
+ * `host join-token`. A join token is short-lived, and lets each host that it lists register its key once. A host has
+ * the status `invited` until it has joined.
+ */
 
 import { RollcallError } from '@rollcall/core/errors';
 import { encodeJoinToken, expandHostPattern, isPoolPattern, joinKey, SecretBytes } from '@rollcall/core/keys';
@@ -27,6 +31,11 @@ import { createHostValidator, registerHosts } from './register-hosts.ts';
 
 type Deps = Using<'evidence' | 'keys'>;
 
+/**
+ * Adds a host, and returns a join token for it. With `token`, returns a random host token instead, for a host without
+ * an agent. With `existing`, returns no token, because the host already has the master key. Throws `malformed_host_id`,
+ * `host_exists`, `master_missing`, `window_out_of_bounds` or `hub_time_jumped`.
+ */
 export async function addHost(hub: Deps, body: AddHostBody, actor: Actor): Promise<AddHostAnswer> {
   return commitChange(hub, async (tx) => {
     const validate = await createHostValidator(hub, tx, [body.host]);
@@ -43,9 +52,9 @@ export async function addHost(hub: Deps, body: AddHostBody, actor: Actor): Promi
 }
 
 /**
- * `host rejoin`: issues a join token for a registered host. Joining replaces the pinned key. This also repairs a host
- * with damaged rows. Returns the incarnation that the host will have after it has joined
- * (docs/design/identity.md#incarnations).
+ * `host rejoin`: issues a join token for a registered host. Joining with it replaces the pinned key. This also repairs
+ * a host with damaged rows. Returns the token, and the incarnation that the host will have after it has joined
+ * (docs/design/identity.md#incarnations). Throws `host_suspended` or `host_banned` for a host in that state.
  */
 export async function rejoinHost(
   hub: Deps,
@@ -69,7 +78,10 @@ export async function rejoinHost(
   });
 }
 
-/** The keys and identities of an outdated row may belong to a machine that was evicted since. */
+/**
+ * Marks a host with an outdated row as evicted, and deletes its keys and identities. They may belong to a machine that
+ * was evicted after the row was written.
+ */
 async function evictOutdated(hub: Basics, tx: Tx, host: HostRecord): Promise<HostRecord> {
   const evicted: HostRecord = {
     ...host,
@@ -83,7 +95,11 @@ async function evictOutdated(hub: Basics, tx: Tx, host: HostRecord): Promise<Hos
   return evicted;
 }
 
-/** `host join-token`: adds the hosts that are not in the registry yet, and issues one token for all that have not joined. */
+/**
+ * `host join-token`: adds the hosts in the pattern that are not in the registry yet, and issues one token for all that
+ * have not joined. The result also lists the hosts that have joined. Throws `hosts_joined` if all of them have, or
+ * `malformed_host_pattern`.
+ */
 export async function issueJoinToken(hub: Deps, body: JoinTokenBody, actor: Actor): Promise<JoinTokenAnswer> {
   if (isPoolPattern(body.hosts)) {
     const hint =
@@ -100,9 +116,9 @@ export async function issueJoinToken(hub: Deps, body: JoinTokenBody, actor: Acto
     const idsWith = (isMeant: (status: string) => boolean) =>
       new Set(registered.filter(({ status }) => isMeant(status)).map(({ id }) => id));
     const known = idsWith((status) => status !== 'removed');
-    const past = idsWith((status) => status !== 'removed' && status !== 'invited');
-    const joined = ids.filter((id) => past.has(id));
-    const invited = ids.filter((id) => !past.has(id));
+    const alreadyJoined = idsWith((status) => status !== 'removed' && status !== 'invited');
+    const joined = ids.filter((id) => alreadyJoined.has(id));
+    const invited = ids.filter((id) => !alreadyJoined.has(id));
     if (invited.length === 0) throw new RollcallError('hosts_joined');
     await ensureMasterKey(hub, tx, actor);
     const validate = await createHostValidator(hub, tx, ids);
@@ -126,8 +142,9 @@ export async function issueJoinToken(hub: Deps, body: JoinTokenBody, actor: Acto
 }
 
 /**
- * A host has at most one valid join token, so this invalidates the earlier ones. `pattern` includes all
- * `hosts`. They share one key, because each proof contains the host id.
+ * Issues one join token for `hosts`, and revokes their earlier ones, because a host has at most one valid join token.
+ * `pattern` must cover all `hosts`. They can share one key, because each proof contains the host id. Throws
+ * `window_out_of_bounds` if the lifetime is too long, or `hub_time_jumped`.
  */
 async function issueToken(
   hub: Using<'keys'>,

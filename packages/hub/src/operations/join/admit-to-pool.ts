@@ -1,4 +1,9 @@
-/** Registers a machine that has proven its right to join a pool. Unlike a join token, this never replaces a pin. */
+/**
+ * Registers a machine as a host of a pool, which is a named group of hosts that need not be added one by one. The
+ * caller has already verified the machine's pool token or platform JWT. This file checks that the credential is still
+ * valid, that the host id is free and that the pool has room, and then pins the machine's key. Unlike a join token, a
+ * pool join never replaces the pinned key of a registered host.
+ */
 
 import { hash } from 'node:crypto';
 import { RollcallError } from '@rollcall/core/errors';
@@ -42,19 +47,22 @@ import { answerJoin, type JoinCertificate } from './answer-join.ts';
 
 type Deps = Using<'evidence' | 'keys' | 'pools'>;
 
-/** What a join method has verified. */
+/** A request to join a pool, as the join method has verified it. */
 export interface PoolJoin extends UsedJoin {
-  /** As it was when the proof was verified. */
+  /** The pool as it was when the proof was verified. */
   readonly pool: Pool;
   readonly method: 'jwt' | 'pool-token';
   readonly host: string;
   readonly hostKey: JoinBody['hostKey'];
-  /** Only if the proof covers the request. */
+  /** The certificate request, present only if the proof covers it. */
   readonly certificate?: JoinCertificate | undefined;
   readonly from: string;
 }
 
-/** Tells operators the cause of a refusal, and throws the same `unauthenticated` for each. */
+/**
+ * Admits the machine, and returns the join response. Every refusal throws the same `unauthenticated`, and its cause is
+ * recorded for operators. Throws `unavailable` while the hub has a problem with its trust record.
+ */
 export async function admitToPool(hub: Deps, join: PoolJoin): Promise<JoinAnswer> {
   const key = parseHostPublicKey(join.hostKey);
   const outcome = await awaitOrUnavailable(transact(hub.db, (tx) => admit(hub, tx, join, key)));
@@ -71,7 +79,7 @@ async function admit(hub: Deps, tx: Tx, join: PoolJoin, key: HostPublicKey): Pro
   const nowMs = hub.clock.now();
   const pool = await findPool(tx, vault, join.pool.name);
   if (pool === undefined) return 'The pool was removed.';
-  const objection = objectionOf(withValidCredentials(trust, pool), join, nowMs);
+  const objection = findCredentialProblem(withValidCredentials(trust, pool), join, nowMs);
   if (objection !== undefined) return objection;
 
   const joinedBy = digestOf(join, key);
@@ -134,7 +142,7 @@ async function admit(hub: Deps, tx: Tx, join: PoolJoin, key: HostPublicKey): Pro
   return host;
 }
 
-/** Why the pool cannot take a host with this id, although no host has it. */
+/** Returns why the pool cannot admit a host with this id although the id is free, or `undefined` if it can. */
 async function findObstacle(
   hub: Deps,
   tx: Tx,
@@ -150,8 +158,9 @@ async function findObstacle(
 }
 
 /**
- * An issuer gets every version of its secret, and with a pool token a machine chooses its own id. Returns a secret that
- * the pool would gain through the id of an issuer that is gone.
+ * Returns a secret that the pool does not have, but that the machine would receive because its id is that of the
+ * secret's former issuer host. An issuer receives every version of its secret, and with a pool token a machine chooses
+ * its own id.
  */
 async function findForeignSecret(
   { vault }: Deps,
@@ -167,24 +176,29 @@ async function findForeignSecret(
   return issued.map(([secret]) => secret).find((secret) => !own.includes(secret));
 }
 
-/** A restored hub may learn later that this token or rule was revoked. */
+/**
+ * Returns the audit field that identifies the token or rule, but only on a hub that has been restored. Such a hub may
+ * learn later that the credential was revoked.
+ */
 function describeCredential({ epoch }: Deps, { tokenId, pool }: PoolJoin): { admittedBy?: string } {
   return epoch > 1 ? { admittedBy: shortCredentialId(tokenId ?? pool.ruleId) } : {};
 }
 
+/** Returns a digest of the instance and its key, by which a retry of the same join is recognized. */
 function digestOf({ instance }: PoolJoin, key: HostPublicKey): string {
   return hash('sha256', `${instance} ${key.fingerprint}`);
 }
 
+/** Returns whether a machine that has already used its credential to join may use it again. */
 function mayJoinAgain(
   join: PoolJoin,
   key: HostPublicKey,
   member: Member | undefined,
   former: HostRecord | undefined,
 ): boolean {
-  // A machine that never got the response has no credential with which to return after it has expired.
+  // A machine that never received the join response has no other credential with which to return after it has expired.
   if (member?.state === 'expired') return member.joined_by === digestOf(join, key) && former?.proven_version === null;
-  // An agent of release 0.3.0 with `leave_on_stop`, after a reboot. Only the holder of that key can read the answer.
+  // This is a 0.3.0 agent with `leave_on_stop` after a reboot. Only the holder of the same key can read the response.
   return (
     join.method === 'jwt' &&
     member?.state === 'left' &&
@@ -199,7 +213,12 @@ function whyRegistered({ status, banned }: HostRecord, method: PoolJoin['method'
   return method === 'jwt' ? 'instance_taken' : 'taken';
 }
 
-function objectionOf(pool: Pool, { tokenId, host, pool: { ruleId } }: PoolJoin, nowMs: number): string | undefined {
+/** Returns why the token or rule no longer admits this host, or `undefined` if it does. */
+function findCredentialProblem(
+  pool: Pool,
+  { tokenId, host, pool: { ruleId } }: PoolJoin,
+  nowMs: number,
+): string | undefined {
   if (!credentialIdsOf(pool).includes(tokenId ?? ruleId)) return 'The pool token or JWT rule was replaced.';
   if (pool.tokens.some(({ id, expiresAtMs }) => id === tokenId && expiresAtMs <= nowMs))
     return describePoolRefusal('token_ended', pool.name, host);
@@ -209,13 +228,19 @@ function objectionOf(pool: Pool, { tokenId, host, pool: { ruleId } }: PoolJoin, 
     : `The host id ${host} does not match ${pool.hosts}. Join with a different --host.`;
 }
 
-/** The response may have been lost. Once the host has used its credentials, a replay must not take the place of a recovery. */
+/**
+ * Returns whether a repeated join counts as a retry after a lost response: the host is active with the same key, and
+ * either joined recently or has never used its credentials. A later replay must not substitute for a recovery.
+ */
 async function isUnfinished({ vault, clock }: Deps, tx: Tx, host: HostRecord, key: HostPublicKey): Promise<boolean> {
   const isRecent = host.proven_version === null || clock.now() - host.added_at < limits.joinRepeatMs;
   return isRecent && host.status === 'active' && (await findPin(tx, vault, host.id))?.fingerprint === key.fingerprint;
 }
 
-/** Once a host of the pool has used the new version, new hosts start with it. Otherwise each would prolong the switch phase. */
+/**
+ * In the switch phase of a rotation, assigns the new version to a new host at once if another host of the pool has
+ * already switched. Otherwise each new host would prolong the phase.
+ */
 async function skipOldVersions(hub: Deps, tx: Tx, pool: Pool, id: string): Promise<void> {
   if (hub.secrets.tokens().every((secret) => hub.secrets.retiring(secret) === null)) return;
   for (const secret of await listTokensOf(tx, hub.vault, id)) {

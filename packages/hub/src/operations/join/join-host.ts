@@ -1,3 +1,10 @@
+/**
+ * Handles a machine's request to join the fleet with a pool token or a join token. Joining pins the machine's host key,
+ * which means that the hub records the public key and encrypts the host's secrets to it from then on. A request with a
+ * pool token is passed to `admit-to-pool.ts`. A join token works once for each host that it lists. An identical retry
+ * succeeds for a short time, and any other reuse is audited and refused.
+ */
+
 import { hash } from 'node:crypto';
 import { decodeBase64url } from '@rollcall/core/bytes';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
@@ -25,9 +32,14 @@ import { admitToPool } from './admit-to-pool.ts';
 import { answerJoin, type JoinCertificate } from './answer-join.ts';
 import { byJoinToken, type JoiningHost, type JoinMethod, type JoinRequest } from './join-method.ts';
 
+/** The minimum interval between two alerts about the reuse of one host's join token. */
 export const TOKEN_REUSE_ALERT_MS = 600_000; // 10 min
 
-/** Throws the same `unauthenticated` regardless of why the host cannot join. */
+/**
+ * Admits the machine, and returns the join response. Throws the same `unauthenticated` for a wrong, expired, revoked or
+ * used token, so that the response does not reveal the cause. Throws `malformed_request` or `malformed_key` for invalid
+ * input.
+ */
 export async function joinHost(
   hub: Using<'evidence' | 'keys' | 'pools'>,
   body: JoinBody,
@@ -38,7 +50,7 @@ export async function joinHost(
   await hub.registry.catchUp();
   const proven = findProvenToken(hub.pools.all(), request);
   if (proven !== undefined) {
-    // Whoever has the token can make a proof for a public key, so a retry must also repeat its certificate request.
+    // Anyone with the token can make a proof for any public key, so a retry must also repeat the certificate request.
     const instance = hash('sha256', `${body.hostKey.public} ${body.csr ?? ''}`);
     const { host, hostKey } = body;
     return admitToPool(hub, {
@@ -68,7 +80,10 @@ export async function joinHost(
   throw new RollcallError('unauthenticated');
 }
 
-/** The hub has no key of an ended pool token, so only the host id suggests the pool. */
+/**
+ * Records a failed join as a possible use of an expired or revoked pool token. The hub no longer has the key of such a
+ * token, so it guesses the pool from the longest host pattern that matches the id.
+ */
 function recordEndedToken({ pools }: Using<'pools'>, host: string, from: string): void {
   const matching = pools.all().filter(({ hosts }) => matchesPoolPattern(hosts, host));
   const longest = Math.max(...matching.map(({ hosts }) => hosts.length));
@@ -78,10 +93,13 @@ function recordEndedToken({ pools }: Using<'pools'>, host: string, from: string)
 
 type Admission =
   | { readonly outcome: 'joined'; readonly host: HostRecord; readonly certificate: JoinCertificate | undefined }
-  /** `spent again`: like `spent`, but suppresses the alert because one was raised recently. */
+  /**
+   * `spent`: the token was already used. `spent again`: the same, but without an alert, because one was raised
+   * recently.
+   */
   | { readonly outcome: 'spent' | 'spent again'; readonly host: string };
 
-/** `actor` is the verified host. */
+/** The context of one join attempt. `actor` is the host whose proof was verified. */
 type Attempt = Pick<AuditEntry, 'at' | 'actor'> & Pick<JoiningHost, 'spend'> & { readonly from: string };
 
 async function admit(hub: Caches, tx: Tx, method: JoinMethod, body: JoinBody, from: string): Promise<Admission> {
@@ -125,6 +143,7 @@ function decodeRequest(body: JoinBody): JoinRequest {
   return { ...request, csr, csrUse: body.use };
 }
 
+/** Uses up the token, pins the key and audits the join. Returns the updated host, and throws if the pin is refused. */
 async function pinKey(
   hub: Basics,
   tx: Tx,
@@ -132,9 +151,9 @@ async function pinKey(
   key: HostPublicKey | undefined,
   { at, actor, from, spend }: Attempt,
 ): Promise<HostRecord> {
-  const held = toHeldPins(host, await awaitOrUnreadable(findHostKeys(tx, hub.vault, host.id)));
+  const currentPins = toHeldPins(host, await awaitOrUnreadable(findHostKeys(tx, hub.vault, host.id)));
   const decision = decidePublication(
-    held,
+    currentPins,
     { key: key ? { state: 'valid', fingerprint: key.fingerprint } : { state: 'malformed' }, with: 'join-token' },
     { firstUseUntilMs: null, nowMs: at, trustFrozen: hub.trust.problem !== null },
   );
@@ -142,7 +161,7 @@ async function pinKey(
   if (key === undefined) throw new RollcallError('malformed_key');
 
   await spend();
-  // An eviction has taken the identities of the host's pool.
+  // An eviction removed the identities that the host had through its pool, so restore them.
   const member = host.status === 'evicted' ? await findMember(tx, hub.vault, host.id) : undefined;
   const { identities } = withPoolIdentities(
     { ...host, status: 'active' },
@@ -150,7 +169,10 @@ async function pinKey(
   );
   const after = await setPin(hub, tx, { ...host, identities }, pin, key);
   const { fingerprint } = key;
-  const replaced = held.pin.state === 'pinned' && held.pin.fingerprint !== fingerprint ? held.pin.fingerprint : null;
+  const replaced =
+    currentPins.pin.state === 'pinned' && currentPins.pin.fingerprint !== fingerprint
+      ? currentPins.pin.fingerprint
+      : null;
   const details = { fingerprint, incarnation: after.incarnation, from, replaced };
   await appendAudit(tx, { at, actor, action: 'host.joined', target: host.id, outcome: 'done', details });
   if (alert !== null)
@@ -161,6 +183,7 @@ async function pinKey(
   return after;
 }
 
+/** Audits the reuse of a join token, at most once per `TOKEN_REUSE_ALERT_MS` for each host. */
 async function recordReuse(hub: Caches, tx: Tx, { at, actor, from }: Attempt, sameKey: boolean): Promise<Admission> {
   const host = actor.id;
   // An attacker who found a used token could fill the disk with audit records.

@@ -1,4 +1,8 @@
-/** A join method checks a proof, and returns who the host is. `join-host.ts` decides whether to admit that host. */
+/**
+ * Verifies the proof with which a machine joins using a join token, a short-lived token that lets each listed host
+ * register once. A join method only checks the proof and identifies the host. `join-host.ts` decides whether to admit
+ * it.
+ */
 import { createHash } from 'node:crypto';
 import { equalBytes } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
@@ -20,7 +24,10 @@ import type { Basics } from '../../hub.ts';
 export interface JoinMethod {
   /** The auth method in audit records. */
   readonly name: 'join-token';
-  /** Writes nothing. Throws `unauthenticated` for a wrong proof, and takes equally long whether or not the host exists. */
+  /**
+   * Verifies the proof, and returns the host that it identifies, without writing anything. Throws `unauthenticated` for
+   * a wrong proof, and takes equally long whether or not the host exists.
+   */
   verify(hub: Basics, tx: Tx, request: JoinRequest, nowMs: number): Promise<JoiningHost>;
 }
 
@@ -37,6 +44,7 @@ export interface JoiningHost {
   readonly spend: () => Promise<void>;
 }
 
+/** The join method for join tokens. */
 export const byJoinToken: JoinMethod = {
   name: 'join-token',
   async verify(hub, tx, request, nowMs) {
@@ -63,7 +71,10 @@ export const byJoinToken: JoinMethod = {
   },
 };
 
-/** Removing an operator deletes their join tokens. This refuses such a row if someone puts it back. */
+/**
+ * Returns `false` if the operator who issued the token has been removed. Removing an operator deletes their join
+ * tokens, so this only matters if someone puts such a row back in the database.
+ */
 async function isCreatorAccepted({ vault, trust }: Basics, tx: Tx, token: JoinTokenRecord): Promise<boolean> {
   const name = issuingOperatorOf(token);
   if (name === null) return true;

@@ -1,4 +1,8 @@
-/** Validates new hosts and adds them to the registry, reading shared data only once per batch. */
+/**
+ * Validates new hosts and adds them to the registry, for the commands that add one or many hosts. Shared data is read
+ * only once per batch. Each new host gets an incarnation, a counter that must be higher than that of any earlier host
+ * with the same id, so that the earlier host's credentials stay invalid.
+ */
 
 import { RollcallError } from '@rollcall/core/errors';
 import { parseHostId } from '@rollcall/core/keys';
@@ -20,12 +24,12 @@ import { NAMED_ROTATIONS } from '../rotate/rotator-of.ts';
 import { clearDeparted, withdrawLostTokens } from '../turnover/former-members.ts';
 
 /**
- * Call once per host; it remembers ids to detect duplicates. Throws `malformed_host_id`, `host_exists` or
- * `master_missing`.
+ * Returns the record for a new host, without storing it. Call it once per host, because it remembers ids to detect
+ * duplicates. Throws `malformed_host_id`, `host_exists` or `master_missing`.
  */
 export type ValidateNewHost = (body: AddHostBody) => HostRecord;
 
-/** `ids`: the ids of all hosts that will be checked, valid or not. */
+/** Returns a validator for one batch. `ids` must contain the ids of all hosts that will be checked, valid or not. */
 export async function createHostValidator(hub: Basics, tx: Tx, ids: readonly string[]): Promise<ValidateNewHost> {
   const known = versionKnownByFleet(await listMasterVersions(tx, hub.vault));
   const purged = await readPurged(tx, hub.vault, hub.clock.now());
@@ -45,9 +49,10 @@ export async function createHostValidator(hub: Basics, tx: Tx, ids: readonly str
     if (known === null && body.existing === true) throw new RollcallError('master_missing');
     taken.set(id.toLowerCase(), id);
     const host = newHost(body, id, { former: formers.get(id), known, nowMs: hub.clock.now() });
-    // An existing host assumes incarnation 1. It has the master key, so its old disks can derive any token anyway.
+    // An existing host derives its token for incarnation 1. It has the master key, so a higher number would not help:
+    // copies of its disk can derive any token.
     const lowest = Math.max(hub.trust.lowestIncarnation(id), body.existing === true ? 1 : unused);
-    // Release 0.3.0 kept only this row of a host that left its pool long ago.
+    // For a host that left its pool long ago, a database from release 0.3.0 contains only the membership row.
     const member = departed.get(id);
     const used = member === 'unreadable' ? numberAbove(host.added_at) : (member?.incarnation ?? 0);
     return { ...host, incarnation: Math.max(host.incarnation, lowest, used + 1) };

@@ -1,4 +1,7 @@
-/** `auth-method allow`, `deny` and `reset`: which auth methods the hub accepts from the fleet or from one host. */
+/**
+ * Implements `auth-method allow`, `deny` and `reset`, which set the auth methods (`shared-token`, `host-token`, `mtls`)
+ * that the hub accepts. A rule applies to the whole fleet, or to one host, where it overrides the fleet's rule.
+ */
 
 import {
   type AuthMethod,
@@ -25,8 +28,9 @@ import { commitChange } from '../../transactions/refresh.ts';
 import { observeAuthMethods, toAuthMethodRow, usesMtls } from './show-auth-methods.ts';
 
 /**
- * Throws `auth_method_in_use` if denying an auth method for the fleet would lock out a host that `exclude` does not
- * name.
+ * Allows or denies an auth method for the fleet, or for `body.host`, and returns the resulting rule. Throws
+ * `auth_method_in_use` if a denial for the fleet would lock out a host that `exclude` does not list, or
+ * `no_auth_method_left` if no suitable method would remain.
  */
 export async function decideAuthMethodRule(
   hub: Caches,
@@ -67,7 +71,10 @@ export function writeFleetRule(
   return writeAuthMethodRule(tx, hub.vault, { scope: FLEET, authMethod, rule });
 }
 
-/** Removes the host override, so that the fleet rule applies again. */
+/**
+ * Removes the host's override, so that the fleet rule applies again, and returns the resulting rule. Throws
+ * `auth_method_undecided` if there is no override, or `no_auth_method_left` if the host would be locked out.
+ */
 export async function clearAuthMethodRule(
   hub: Caches,
   authMethod: AuthMethod,

@@ -1,4 +1,8 @@
-/** `host token` and `host drop-token`: random tokens for hosts without an agent. */
+/**
+ * Implements `host token` and `host drop-token`, which manage random bearer tokens for hosts that have no agent. A
+ * token is shown once, and the hub stores only its keyed digest. It is valid only for the host's current incarnation, a
+ * counter that increases when the host is evicted, for example.
+ */
 
 import { encodeHex, utf8 } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
@@ -19,7 +23,10 @@ import { type HostRecord, readHost } from '../../fleet/hosts/host-rows.ts';
 import type { Basics, Caches } from '../../hub.ts';
 import { commitChange } from '../../transactions/refresh.ts';
 
-/** Issues another token. The previous one stays valid until the host uses the new one. */
+/**
+ * Issues another token for an active host, and returns it. The previous token stays valid until the host uses the new
+ * one. Throws `host_suspended`, `host_not_joined`, or an error of `createHostToken`.
+ */
 export async function issueHostToken(hub: Caches, id: string, actor: Actor): Promise<HostTokenAnswer> {
   return commitChange(hub, async (tx) => {
     const host = await readHost(tx, hub.vault, id);
@@ -28,9 +35,12 @@ export async function issueHostToken(hub: Caches, id: string, actor: Actor): Pro
   });
 }
 
-/** Call in the transaction that added or read the host. */
+/**
+ * Stores and returns a new token, and deletes those of earlier incarnations. Call it in the transaction that added or
+ * read the host. Throws `host_tokens_full` if the host has the maximum number of valid tokens, or `store_unreadable`.
+ */
 export async function createHostToken(hub: Basics, tx: Tx, host: HostRecord, actor: Actor): Promise<HostTokenAnswer> {
-  const { current, past } = await readOwn(hub, tx, host);
+  const { current, past } = await readHostTokens(hub, tx, host);
   const live = current.filter(({ isLive }) => isLive);
   if (live.length >= limits.hostTokensPerHost) {
     throw new RollcallError('host_tokens_full', { host: host.id, tokens: live.map(({ id }) => id) });
@@ -52,7 +62,10 @@ export async function createHostToken(hub: Basics, tx: Tx, host: HostRecord, act
   return { host: host.id, incarnation: host.incarnation, id: token.id, token: text };
 }
 
-/** Invalidates a token at once. `host rejoin` removes damaged ones. */
+/**
+ * Invalidates a token at once, and returns its description. Throws `host_token_unknown` if the host has no such valid
+ * token. That includes tokens with damaged rows, which `host rejoin` removes.
+ */
 export async function revokeHostToken(hub: Caches, id: string, tokenId: string, actor: Actor): Promise<HostTokenRow> {
   const dropped = await commitChange(hub, async (tx) => {
     const host = await readHost(tx, hub.vault, id);
@@ -69,6 +82,7 @@ export async function revokeHostToken(hub: Caches, id: string, tokenId: string, 
   return toHostTokenRow(dropped);
 }
 
+/** Describes a token for operators, without its value. */
 export function toHostTokenRow({
   id,
   issuedAtMs,
@@ -82,16 +96,19 @@ export function toHostTokenRow({
 }
 
 /**
- * A host that cannot authenticate would have no use for a token. An invited host joins first, or is added with
- * `--token`.
+ * Throws unless the host is active, because a host that cannot authenticate has no use for a token. An invited host
+ * must join first, or be added with `--token`.
  */
 function assertActive({ id: host, status }: HostRecord): void {
   if (status === 'suspended') throw new RollcallError('host_suspended', { host });
   if (status !== 'active') throw new RollcallError('host_not_joined', { host });
 }
 
-/** The tokens of the current incarnation, and those of earlier ones. Throws `store_unreadable` if a row is damaged. */
-async function readOwn(
+/**
+ * Returns the host's tokens of the current incarnation and of earlier ones. Throws `store_unreadable` for a damaged
+ * row.
+ */
+async function readHostTokens(
   hub: Basics,
   tx: Tx,
   host: HostRecord,
@@ -110,6 +127,7 @@ function isNamed(tokenId: string): (token: HostTokenRecord) => boolean {
   return ({ id, isLive }) => id === tokenId && isLive;
 }
 
+/** Registers the operator routes that issue and revoke host tokens. */
 export function registerHostTokenRoutes(on: OperatorRegister, hub: Caches): void {
   on(routes.issueHostToken, async ({ host, actor }) => issueHostToken(hub, host, actor));
   on(routes.revokeHostToken, async ({ host, name, actor }) => revokeHostToken(hub, host, name, actor), {

@@ -1,4 +1,10 @@
-/** The steps of the phase `planned` in which an issuer creates the new version. The rules are in core's `next-version.ts`. */
+/**
+ * The steps of the rotation phase `planned` for a secret with an issuer, the agent component that creates the secret's
+ * credentials in a database or another external system. The rules are in core's `next-version.ts`.
+ * 1. `askIssuer` asks the issuer for a fresh check.
+ * 2. `findRoomStep` frees the login or key that the new version needs.
+ * 3. `acceptValue` stores the value that the issuer created, and starts the accept phase.
+ */
 
 import { encodeHex } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
@@ -31,11 +37,16 @@ import { propagate } from '../../manage-secrets/disabled-versions.ts';
 
 type Deps = Using<'evidence'>;
 
+/** Returns the issuer record with a new check id, so that only a report that answers this check counts as fresh. */
 export function withNewCheck({ random }: Basics, issuer: IssuerRecord): IssuerRecord {
   return { ...issuer, check: encodeHex(random(8)) };
 }
 
-/** Call with each start. Earlier reports and failures then no longer count. */
+/**
+ * Asks the issuer for a fresh check, so that earlier reports and failures no longer count. Call it at each start of a
+ * rotation. Throws `issuer_value_missing` if the secret has no issuer, or `issuer_pending` if a value was requested
+ * because of a leak and this rotation has another reason.
+ */
 export async function askIssuer(hub: Basics, tx: Tx, input: StartInput, actor: Actor): Promise<void> {
   const { secret, reason, overwrite } = input;
   const issuer = await findIssuer(hub, tx, secret);
@@ -46,7 +57,11 @@ export async function askIssuer(hub: Basics, tx: Tx, input: StartInput, actor: A
   await auditChange(hub, tx, actor, 'issuer.asked', secret, { host: issuer.host, reason });
 }
 
-/** Whether the issuer may destroy and create. After a restore, it may have answered this rotation already. */
+/**
+ * Returns whether the issuer may destroy old credentials and create the new one now. It may not while the rotation is
+ * paused or the issuer has failed. After a restore, it may already have created a value for this rotation, so the hub
+ * also waits for hosts that are ahead or have not reported, unless the rotation overwrites or has a deadline.
+ */
 export async function mayObtain(hub: Deps, db: Db, rotation: Rotation, issuer: IssuerRecord): Promise<boolean> {
   if (rotation.pausedBecause !== null || issuer.failure !== undefined) return false;
   if (issuer.overwrites === true) return true;
@@ -55,22 +70,26 @@ export async function mayObtain(hub: Deps, db: Db, rotation: Rotation, issuer: I
   return !waitsForRestoreGap(rotation, { unreported, ahead });
 }
 
-/** The step that destroys or displaces the disabled versions, because the new one takes their place: a second login or key. */
+/**
+ * Returns the step that makes room for the new version, or `undefined` if none is needed or allowed now. The new
+ * version needs the second login or key, which disabled versions may occupy. The step destroys them, or marks them as
+ * displaced, which means that the hub keeps their value although the login gets another password.
+ */
 export async function findRoomStep(
   hub: Deps,
   tx: Tx,
   { rotation, issuer, isRecalling }: TokenView,
 ): Promise<Step | undefined> {
   const { secret } = rotation;
-  // The answer also shows that the issuer has the values that it must destroy.
+  // The issuer's answer to the check also shows that it has the values that it must destroy.
   if (issuer === undefined || isRecalling || !hasAnsweredCheck(issuer)) return undefined;
   const logins = await readLogins(hub, tx, secret, issuer);
   const { destroy, displace } = planRoom(logins);
   if (destroy.length + displace.length === 0 || !(await mayObtain(hub, tx, rotation, issuer))) return undefined;
-  // Disabled versions stay while the issuer reports a fault, because the rotation would probably fail. That does not
-  // apply to the version of a superseded rotation: the issuer reports a fault for as long as that one takes the room.
-  const placed = [...destroy, ...displace].filter((version) => !isDisplaced(issuer, version));
-  const endsRecall = placed.length > 0 && placed.every((version) => isEnabled(version, hub.clock.now()));
+  // Keep disabled versions while the issuer reports a fault, because the rotation would probably fail. The version of a
+  // superseded rotation is an exception: the issuer reports a fault for as long as that version occupies the login.
+  const occupying = [...destroy, ...displace].filter((version) => !isDisplaced(issuer, version));
+  const endsRecall = occupying.length > 0 && occupying.every((version) => isEnabled(version, hub.clock.now()));
   if (!endsRecall && whyKeepDisabled(rotation, issuer) !== undefined) return undefined;
   return async () => {
     if (displace.length > 0) {
@@ -89,7 +108,7 @@ export async function findRoomStep(
   };
 }
 
-/** Stores the new version, and starts the accept phase. Throws if the hub cannot use the value. */
+/** Stores `text` as the new version, and starts the accept phase. Throws if the hub cannot use the value. */
 export async function acceptValue(hub: Deps, tx: Tx, rotation: Rotation, text: string): Promise<void> {
   const { secret, from, terms } = rotation;
   const view = await viewToken(hub, tx, rotation);
@@ -104,7 +123,8 @@ export async function acceptValue(hub: Deps, tx: Tx, rotation: Rotation, text: s
   const { deadlineMs } = after.terms;
   const details = deadlineMs === terms.deadlineMs ? {} : { deadline: toTimeOrNull(deadlineMs) };
   await enterPhase(hub, tx, { rotator: tokenRotator, view, after, actor: hubActor, because: 'value_created', details });
-  // The recorded expiry is that of `from`, and must not end the version that hosts use.
+  // After a restore, hosts may use a later version than `from`. The recorded expiry belongs to `from`, and must not
+  // become the deadline for the version that hosts use.
   if (isReplacedByLost(from, view.issuer)) return;
   await alignDeadline(hub, tx, after, deadlineMs, earliestDeadlineMs(hub.clock.now(), hub.settings.heartbeatMs));
 }

@@ -1,4 +1,11 @@
-/** Starts and shows the legs of a rotation or a detour. The rules are in core's `second-pass.ts` and `old-password.ts`. */
+/**
+ * Starts and shows the passes of a database rotation. The first pass moves programs to a temporary login, and the
+ * second pass moves them back to the original login with a new password. Each pass is stored as a rotation.
+ *
+ * A temporary move, called `detour` in the code, uses the same passes for `secret enable`: it moves programs to the
+ * second login, so that the original login can have its old password again for a while. The rules are in core's
+ * `second-pass.ts` and `old-password.ts`.
+ */
 import { encodeHex } from '@rollcall/core/bytes';
 import {
   decideMove,
@@ -31,7 +38,11 @@ import { askIssuer } from './obtain-value.ts';
 
 type View = ObservedRotation & { readonly issuer?: IssuerRecord | undefined };
 
-/** Call in the transaction that ends a rotation, so that no crash and no other start can come between the legs. */
+/**
+ * Starts what follows a finished rotation, if anything: the next step of a temporary move, or the second pass after a
+ * completed first pass. Call it in the transaction that finishes the rotation, so that neither a crash nor another
+ * rotation can come between the passes.
+ */
 export async function startNextPass(hub: Using<'evidence'>, tx: Tx, { issuer }: View, ended: Rotation): Promise<void> {
   if (issuer === undefined) return;
   const { id, secret } = ended;
@@ -47,7 +58,11 @@ export async function startNextPass(hub: Using<'evidence'>, tx: Tx, { issuer }: 
     await scheduledRunRecord.write(tx, hub.vault, secret, { ...run, id: rotation.id });
 }
 
-/** Takes the step of a detour that is due, and returns whether there was one. Call it last in its transaction. */
+/**
+ * Performs the step of a temporary move that is due, and returns whether there was one. The steps are to move programs
+ * to the second login, to enable the old version, and then to move programs back or just forget the move. Call it last
+ * in its transaction.
+ */
 export async function continueDetour(hub: Using<'evidence'>, tx: Tx, secret: string): Promise<boolean> {
   const logins = await findLogins(hub, tx, secret);
   const nowMs = hub.clock.now();
@@ -64,7 +79,7 @@ export async function continueDetour(hub: Using<'evidence'>, tx: Tx, secret: str
   } else if (step === 'enable' && version !== undefined && findBan(hub, version) === undefined) {
     const restored = restorePassword(logins, detour, nowMs);
     await changeOldPasswords(hub, tx, secret, restored);
-    // The refused logins of the job were counted for the version that had its login.
+    // Logins with the old password were refused, and were counted for the version that occupied the login then.
     for (const other of restored.displaced ?? []) await hub.refused.forget(tx, secret, other);
     await storeEnabled(hub, tx, version, nowMs + (detour.forMs ?? 0), hubActor, { requestedBy: detour.by });
   } else {
@@ -72,7 +87,7 @@ export async function continueDetour(hub: Using<'evidence'>, tx: Tx, secret: str
     if (step !== 'return') return true;
     const id = secondPassIdOf(newest.id);
     await startPass(hub, tx, move(id), { follows: newest.id });
-    // Nobody is present, so the allowed hours apply as they do to a scheduled run.
+    // No operator is present, so the allowed hours apply as they do to a scheduled rotation.
     await scheduledRunRecord.write(tx, hub.vault, secret, { id });
   }
   return true;
@@ -90,7 +105,10 @@ function highestOf(versions: readonly TokenVersion[]): number {
   return Math.max(...versions.map(({ version }) => version));
 }
 
-/** For `rotation status`. */
+/**
+ * Returns the `leg` field of `rotation status`, which says which pass this rotation is and gives the id of the other
+ * pass. Returns an empty object if the rotation is not one of two passes.
+ */
 export async function showPass(
   hub: Basics & Pick<Hub, 'epoch'>,
   { rotation, issuer }: View,
@@ -111,7 +129,10 @@ export async function showPass(
   return (await find(other)) === undefined ? {} : { leg: { number: 1, login, other } };
 }
 
-/** The version for which programs are on the second login, or on their way there. */
+/**
+ * Returns the version that a temporary move enables, if this rotation is the one that moves programs to the second
+ * login.
+ */
 async function findEnabledByDetour(
   hub: Basics & Pick<Hub, 'epoch'>,
   issuer: IssuerRecord,
@@ -121,7 +142,10 @@ async function findEnabledByDetour(
   return findDetourVersion(await readLogins(hub, hub.db, secret, issuer), hub.clock.now());
 }
 
-/** The way back takes the place of the first leg in the status, and must not hide who missed its deadline. */
+/**
+ * Returns the hosts that were cut off at a deadline. For a second pass, this includes those of the first pass, because
+ * the second pass replaces the first in the status and must not hide them.
+ */
 export async function readCutOffOfPasses(hub: Basics, rotation: Rotation): Promise<string[]> {
   const first = isSecondPass(rotation)
     ? await readCutOff(hub, hub.db, { ...rotation, id: firstPassIdOf(rotation.id) })
