@@ -84,8 +84,8 @@ function timingsOf({ startTimeoutMs }: Proof): Timings {
 }
 
 /**
- * Returns how long a wrapper may take to report that its program is up, once the unit counts as ready. A unit without a port
- * is ready before its wrapper has started, and that wrapper then waits for the whole `--start-timeout`.
+ * Returns how long a wrapper may take to report that its program is up, once the unit counts as ready. A unit without a
+ * port is ready before its wrapper has started, and that wrapper then waits for the whole `--start-timeout`.
  */
 export function findWrapperLimitMs(startTimeoutMs: number, hasPort: boolean): number {
   return startTimeoutMs + (hasPort ? STAY_UP_MS : WRAPPER_START_MS);
