@@ -42,7 +42,7 @@ it('a new process replaces its predecessor without waiting', async () => {
   expect(replicas.others().map(({ name }) => name)).toEqual(['b']);
 });
 
-it('a forged row holds nothing', async () => {
+it('a replica with a forged row counts as having loaded nothing', async () => {
   await runReplicas([a, b]);
   expect(b.replicas.others()[0]?.holds).not.toEqual({});
   await a.db.updateTable('replicas').set({ renewals: 99 }).execute();

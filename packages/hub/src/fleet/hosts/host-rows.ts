@@ -1,4 +1,8 @@
-/** All hosts in the database. A removed host keeps its row, so that its incarnation is never reused. */
+/**
+ * Reads and writes the table `hosts`, and verifies the MAC of each row. The *registry* is the set of hosts that have
+ * not been removed. A removed host keeps its row, so that its incarnation is never reused. The incarnation is a counter
+ * whose increase invalidates the host's earlier credentials.
+ */
 import { RollcallError } from '@rollcall/core/errors';
 import { isServiceIdentity, type ServiceIdentity } from '@rollcall/core/keys';
 import { sql } from 'kysely';
@@ -17,6 +21,10 @@ interface UnreadableHost {
   readonly status: 'unreadable';
 }
 
+/**
+ * Returns the host's row, even if the host was removed, or `undefined` if there is no row. Throws `store_unreadable` if
+ * the row is damaged.
+ */
 export async function findHost(db: Db, vault: Vault, id: string): Promise<HostRecord | undefined> {
   const row = await db.selectFrom('hosts').selectAll().where('id', '=', id).executeTakeFirst();
   return row === undefined ? undefined : openRow<HostsTable>(vault, 'hosts', row);
@@ -26,7 +34,10 @@ const selectHosts = compileOnce((db, ids: readonly string[]) =>
   db.selectFrom('hosts').selectAll().where('id', 'in', ids),
 );
 
-/** Like `findHost`, for at most `limits.storeBatchRows` hosts. */
+/**
+ * Like `findHost`, for at most `limits.storeBatchRows` hosts. Returns `unreadable` for a damaged row, and omits hosts
+ * without a row.
+ */
 export async function findHosts(
   db: Db,
   vault: Vault,
@@ -49,18 +60,21 @@ export async function findClaimedHost(db: Db, vault: Vault, id: string): Promise
   return undefined;
 }
 
+/** Returns the service identities that are assigned to the host, or an empty list. */
 export function identitiesOf(host: Pick<HostRecord, 'identities'> | undefined): readonly ServiceIdentity[] {
   return host?.identities?.split(' ').filter(isServiceIdentity) ?? NO_IDENTITIES;
 }
 
 /**
- * Marks a name that only the range of a join token has registered, so that no machine may ever use it. An invited host
- * has no former incarnation, and a new column would invalidate the MACs of existing rows.
+ * Returns the row of an invited host, marked as a spare name. A spare name was registered only as part of a range of
+ * names, so it is possible that no machine will ever use it. The mark reuses `former_incarnation_until`, because an
+ * invited host has no former incarnation, and a new column would invalidate the MACs of existing rows.
  */
 export function asSpareName(host: HostRecord): HostRecord {
   return { ...host, former_incarnation_until: 0 };
 }
 
+/** Returns whether `asSpareName` has marked this host, and no machine has joined under its name yet. */
 export function isSpareName(host: {
   readonly status: string;
   readonly formerIncarnationUntil: number | null;
@@ -88,7 +102,7 @@ const dummyHost: HostRecord = {
   known_master_version: null,
 };
 
-/** Throws `host_unknown` if the host is not in the registry. */
+/** Like `findHost`, but throws `host_unknown` if the host does not exist or was removed. */
 export async function readHost(db: Db, vault: Vault, id: string): Promise<HostRecord> {
   const host = await findHost(db, vault, id);
   if (host === undefined || host.status === 'removed') throw new RollcallError('host_unknown', { host: id });
@@ -96,7 +110,8 @@ export async function readHost(db: Db, vault: Vault, id: string): Promise<HostRe
 }
 
 /**
- * Every host in the registry, including those with damaged rows. Decisions must count all of them, before any filter.
+ * Returns every host in the registry, including those with damaged rows. A decision about the fleet must consider all
+ * of them, before it applies any filter.
  */
 export async function listRegistry(db: Db, vault: Vault): Promise<(HostRecord | UnreadableHost)[]> {
   const hosts = await readPages(db.selectFrom('hosts').selectAll(), ['id'], (row): HostRecord | UnreadableHost => {
@@ -107,7 +122,7 @@ export async function listRegistry(db: Db, vault: Vault): Promise<(HostRecord | 
   return hosts.filter(({ status }) => status !== 'removed');
 }
 
-/** The rows of these ids, and of ids that differ only in case. */
+/** Returns the rows of these ids, and of ids that differ from them only in case. A damaged row is `unreadable`. */
 export async function listHostsIgnoringCase(
   db: Db,
   vault: Vault,
@@ -128,13 +143,15 @@ function open(vault: Vault, row: HostsTable): Readable<HostRecord> {
   return readOrUnreadable(() => openRow<HostsTable>(vault, 'hosts', row));
 }
 
-/** Adds the hosts, or replaces their rows. Read those rows in the same transaction. */
+/** Adds the hosts, or replaces their rows. A row that is replaced must have been read in the same transaction. */
 export async function putHosts(tx: Tx, vault: Vault, hosts: readonly HostRecord[]): Promise<void> {
   const rows = hosts.map((host) => sealRow<HostsTable>(vault, 'hosts', host));
   await upsertRows(tx, 'hosts', ['id'], rows);
 }
 
-/** `host` must come from a read in the same transaction. */
+/**
+ * Replaces the host's row, which must have been read in the same transaction. Throws `host_unknown` if there is no row.
+ */
 export async function updateHost(tx: Tx, vault: Vault, host: HostRecord): Promise<void> {
   const { numUpdatedRows } = await tx
     .updateTable('hosts')

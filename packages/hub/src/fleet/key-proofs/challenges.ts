@@ -1,7 +1,10 @@
 /**
- * Challenges that prove possession of a pinned key. Anyone can request one, so the hub keeps no state: the challenge id
- * carries the data, encrypted. If the host has no pinned key, the hub encrypts to a random key, so that size and timing
- * reveal nothing.
+ * Issues and verifies challenges, with which a host proves that it has the private half of its pinned key (the public
+ * key that the hub has recorded for it). The hub encrypts a random nonce to that key, and the host computes its answer
+ * from the nonce.
+ *
+ * Anyone can request a challenge, so the hub stores nothing: the challenge id contains all the data, encrypted. If the
+ * host has no pinned key, the hub encrypts to a random decoy key, so that size and timing reveal nothing.
  */
 import { createCipheriv, createDecipheriv, hash, timingSafeEqual } from 'node:crypto';
 import { concatBytes, decodeHex, encodeHex, joinNul } from '@rollcall/core/bytes';
@@ -22,20 +25,21 @@ import {
 import { type ChallengeJob, type RunChallengeJob, runChallengeJob } from '../../adapters/challenge-job.ts';
 import type { Vault } from '../../database/vault.ts';
 
+/** A challenge that was answered correctly. */
 export interface ProvenChallenge {
   /** SHA-256 of the id of the challenge, in hex. Record it as used in the transaction that depends on it. */
   readonly id: string;
-  /** Check in the same transaction that this key is still pinned. */
+  /** The fingerprint of the key that answered. Check in the same transaction that this key is still pinned. */
   readonly fingerprint: string;
   readonly expiresAtMs: number;
-  /** The host's counter in the hub when the challenge was issued. */
+  /** The hub's counter of the host's recoveries and key rotations, at the time when the challenge was issued. */
   readonly counter: number;
 }
 
 export interface AskedChallenge {
   readonly host: string;
   readonly purpose: ChallengeSubject['purpose'];
-  /** The best suite that the caller understands. */
+  /** The strongest key algorithm that the caller supports. */
   readonly suite: HostKeySuite;
   /** The pinned key of the host that the caller claims to be, if there is one. */
   readonly pinned: Uint8Array | undefined;
@@ -44,10 +48,14 @@ export interface AskedChallenge {
 }
 
 export interface Challenges {
+  /** Returns a challenge that is valid for `limits.challengeMs`. */
   issue(asked: AskedChallenge): Challenge;
-  /** The same, but a busy hub may encrypt on another thread. */
+  /** Like `issue`, but a busy hub may encrypt on another thread. */
   issueAsync(asked: AskedChallenge): Promise<Challenge>;
-  /** Throws the same `unauthenticated` for every wrong answer. */
+  /**
+   * Verifies an answer, and returns the challenge's data. Throws the same `unauthenticated` for every wrong or late
+   * answer. It does not detect replays: see `useChallenges` in `proven-host.ts`.
+   */
   verify(
     presented: { readonly id: Uint8Array; readonly answer: Uint8Array },
     claim: { readonly host: string; readonly subject: ChallengeSubject; readonly nowMs: number },
@@ -62,6 +70,7 @@ interface ChallengeParts {
   readonly runJob?: RunChallengeJob | undefined;
 }
 
+/** Returns the challenge functions. A challenge from one replica can be answered at any other replica. */
 export function createChallenges({ vault, hubSeed, random, runJob }: ChallengeParts): Challenges {
   // An attacker who decrypts an id can answer for any host. So the key depends on both the key-encryption key and a
   // secret from the database. Both survive a restart, and all replicas have them.
@@ -77,7 +86,8 @@ export function createChallenges({ vault, hubSeed, random, runJob }: ChallengePa
     x25519: generateHostKey(random, 'x25519').public.bytes,
   };
   const jobOf = ({ host, purpose, suite, pinned, counter, nowMs }: AskedChallenge): ChallengeJob => {
-    // Only the request decides how the challenge looks. A caller that asks for X25519 gets a decoy for an X-Wing key.
+    // The form of the challenge must depend only on the request. So a caller that asks for X25519 gets a decoy if the
+    // pinned key is an X-Wing key.
     const isUsable = pinned !== undefined && (suite === 'x-wing' || suiteOf(pinned) === suite);
     const recipient = isUsable ? pinned : decoys[suite];
     const padWith = suite === 'x-wing' ? decoys[suite] : undefined;
@@ -100,8 +110,8 @@ export function createChallenges({ vault, hubSeed, random, runJob }: ChallengePa
       const record = openId(key(), id);
       // For an invalid id, compare the answer with a random nonce, so that the response time is the same.
       verifyAnswer(answer, { nonce: record?.nonce ?? random(CHALLENGE_NONCE_BYTES), host, subject });
-      const isMeant = record !== undefined && timingSafeEqual(record.claim, claimOf(host, subject.purpose));
-      if (!isMeant || record.expiresAtMs <= nowMs) throw new RollcallError('unauthenticated');
+      const matchesClaim = record !== undefined && timingSafeEqual(record.claim, claimOf(host, subject.purpose));
+      if (!matchesClaim || record.expiresAtMs <= nowMs) throw new RollcallError('unauthenticated');
       const { fingerprint, expiresAtMs, counter } = record;
       return { id: hash('sha256', id), fingerprint, expiresAtMs, counter };
     },
@@ -109,8 +119,8 @@ export function createChallenges({ vault, hubSeed, random, runJob }: ChallengePa
 }
 
 /**
- * An id consists of a salt, an expiry time, a counter, a nonce, a fingerprint, a digest of the claim, and a tag. Every
- * id has the same length.
+ * An id consists of a salt, an encrypted body and a tag. The body contains the expiry time, the counter, the nonce, the
+ * key's fingerprint, and a digest of the host and purpose (the claim). Every id has the same length.
  */
 const SALT_BYTES = 32;
 /** The expiry time and the counter, 8 bytes each. */
@@ -143,6 +153,7 @@ function sealId(
   return concatBytes(salt, cipher.update(plain), cipher.final(), cipher.getAuthTag());
 }
 
+/** Decrypts and parses an id. Returns `undefined` unless `sealId` created it with this key. */
 function openId(key: HmacSha256, id: Uint8Array) {
   if (id.length !== SALT_BYTES + BODY_BYTES + TAG_BYTES) return undefined;
   const salt = id.subarray(0, SALT_BYTES);

@@ -1,4 +1,9 @@
-/** Checks for requests that answer a challenge. Call them in the transaction that acts on the answer. */
+/**
+ * Checks for requests in which a host has answered a challenge, and so proved that it has its pinned key (the public
+ * key that the hub has recorded for it). `challenges.ts` verifies the answer itself. These functions check that the
+ * host is still allowed to act, and that the answer is used only once. Call them in the transaction that acts on the
+ * answer.
+ */
 import { decodeBase64url } from '@rollcall/core/bytes';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { lacksHostToken } from '@rollcall/core/pins';
@@ -28,11 +33,22 @@ export interface AnsweredChallenge {
   readonly proven: ProvenChallenge;
 }
 
+/**
+ * Like `readActingHosts` for one answer: marks the challenge as used, and returns the host and its pinned key, or
+ * throws.
+ */
 export async function actingHost(hub: Basics, tx: Tx, id: string, proven: ProvenChallenge): Promise<ProvenHost> {
   return (await readActingHosts(hub, tx, [{ id, proven }]))({ id, proven });
 }
 
-/** Uses up the challenges. The returned function accepts each of them once, and only for the key that is pinned now. */
+/**
+ * Marks the challenges as used, and returns a function that checks one answer and returns its host and pinned key.
+ *
+ * That function throws `unauthenticated` if the challenge was used before or has expired, if the host is not active, or
+ * if the key is not the one pinned for the host's current incarnation. A key that was pinned by trust on first use does
+ * not count. It throws `unavailable` if the host's rows are damaged, if the trust record is missing or unreadable, or
+ * if only the trust record has the host's newest key and no restore is waiting for confirmation.
+ */
 export async function readActingHosts(
   hub: Basics,
   tx: Tx,
@@ -53,9 +69,11 @@ export async function readActingHosts(
     const isActive = host?.status === 'active' && host.incarnation >= hub.trust.lowestIncarnation(id);
     if (!isActive || !isPin) throw new RollcallError('unauthenticated');
     if (historyOf(pin).incarnation !== host.incarnation) throw new RollcallError('unauthenticated');
-    // Certificates must not expire while a restore waits for confirmation. But without the record, this host may be banned.
+    // Hosts may act while a restore waits for confirmation (`behind`), because their certificates must not expire. But
+    // if the trust record is missing or unreadable, the hub cannot tell whether this host is banned.
     const { problem } = hub.trust;
-    // A replaced key in the database also needs a confirmation, or a write could leave two pinned keys.
+    // If the database has a key that the host has replaced, that also needs an operator's confirmation. Otherwise a
+    // write could leave two pinned keys.
     if (problem === null ? pin !== stored : problem !== 'behind')
       throw new RollcallError('unavailable', { because: 'trust_frozen' });
     if (!unused.delete(proven.id)) throw new RollcallError('unauthenticated');
@@ -63,17 +81,19 @@ export async function readActingHosts(
   };
 }
 
-/** The newest master key version that the host has used, or got when it joined or recovered. */
+/** Returns the newest master key version that the host has used, or received when it joined or recovered. */
 export function newestVersionOf({ host, pin }: ProvenHost): number {
   return Math.max(host.proven_version ?? 0, historyOf(pin).grantedVersion);
 }
 
 /**
- * Throws `recovery_required` if the caller missed a rotation of the master key. A certificate or a new key would let it
- * bypass the counter and the operator's approval. Call it for every proof except that of a recovery.
+ * Throws `recovery_required` if the caller has missed a rotation of the master key, or if recoveries need an operator's
+ * approval and the caller lacks a valid host token. A certificate or a new key would let such a caller bypass the
+ * recovery counter and the approval. Call it for every proof except that of a recovery.
  */
 export async function assertNotExpired(hub: Caches, tx: Tx, acting: ProvenHost, authorization?: string): Promise<void> {
-  // The rows describe only the machine that is furthest ahead. A copy of its disk may have missed the rotation.
+  // The database describes only the most up-to-date machine with this key. A copy of its disk may have missed the
+  // rotation, which only its token reveals.
   if (hub.settings.recovery === 'operator' && lacksToken(hub, acting, authorization)) {
     throw new RollcallError('recovery_required');
   }
@@ -84,8 +104,9 @@ export async function assertNotExpired(hub: Caches, tx: Tx, acting: ProvenHost, 
 }
 
 /**
- * Whether the caller sent no valid host token with its proof. During a rotation it has two, and cannot know which one
- * is valid. Auth method rules do not apply, because a host that must use mTLS has to replace an expired certificate.
+ * Returns whether the caller sent no valid host token with its proof. During a rotation it sends two, because it cannot
+ * know which one is valid. Hosts with an X25519 key are exempt, because agents of release 0.1.0 send no token. Auth
+ * method rules do not apply, because a host that must use mTLS still has to replace an expired certificate.
  */
 export function lacksToken(hub: Caches, { host, pin }: ProvenHost, authorization = ''): boolean {
   const bearers = /^Bearer ([^.]+)(?:\.([^.]+))?$/.exec(authorization)?.slice(1) ?? [];
@@ -103,6 +124,7 @@ export function lacksToken(hub: Caches, { host, pin }: ProvenHost, authorization
   return lacksHostToken(proving, (of) => bearers.some((bearer) => isValid(of, bearer)), hub.clock.now());
 }
 
+/** Decodes a base64url field of a request. Throws `malformed_request` if the text is invalid or empty. */
 export function bytesOf(text: string): Uint8Array {
   const bytes = decodeBase64url(text);
   if (bytes === undefined || bytes.length === 0) throw new RollcallError('malformed_request');
@@ -120,7 +142,10 @@ const insertUnused = compileOnce((db, rows: readonly Schema['used_challenges'][]
 );
 const deleteExpired = compileOnce((db, ms: number) => db.deleteFrom('used_challenges').where('expires_at', '<=', ms));
 
-/** Returns the ids that had not been used before. `id`: SHA-256 of the challenge's id, in hex. */
+/**
+ * Records the challenges as used, and returns the ids of those that were unused and have not expired. Each `id` is the
+ * SHA-256 of a challenge's id, in hex. Also deletes the rows that are no longer needed.
+ */
 export async function useChallenges(
   tx: Tx,
   challenges: readonly { readonly id: string; readonly expiresAtMs: number }[],

@@ -1,7 +1,14 @@
 /**
- * Grants, expires and reclaims leases (docs/design/replicas.md#leases). A replica renews a lease only while the row
- * names that replica, and withdraws only after its grants have run out. The last one writes `expired`. So renewals need
- * no write, and a reclaim can rely on the row.
+ * Grants, expires and reclaims leases (docs/design/replicas.md#leases). A lease is a host's right to run work for a
+ * control plane, and the host's heartbeats renew it. To reclaim a lease is to revoke it permanently, so that the work
+ * can move. Each lease has a fencing number that only increases.
+ *
+ * The lease's row lists the replicas (hub processes) that may renew it, its *renewers*:
+ * 1. A replica adds itself to the row (`acquire`), and then renews the lease from memory.
+ * 2. It removes itself only after all its grants have run out. The last renewer to do so writes `expired`.
+ * 3. If a renewer is gone, another replica takes its place (*inherits*), and waits for its grants to run out.
+ *
+ * Renewals therefore need no write, and a reclaim can rely on the row.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -28,7 +35,10 @@ import {
   type StoredLease,
 } from './lease-rows.ts';
 
-/** Keeps fencing numbers growing more slowly than the Unix time in seconds, which replaces them after a restore. */
+/**
+ * The minimum time between two attempts to acquire a host's lease. It keeps fencing numbers growing more slowly than
+ * the Unix time in seconds, which replaces them after a restore.
+ */
 const LEASE_ACQUIRE_EVERY_MS = 3_000;
 /** If the hub could not check leases for this long, all timeouts start again. */
 const LEASE_PAUSE_MS = 30_000;
@@ -43,25 +53,31 @@ interface Deps extends SharedTables {
   readonly epoch: () => number;
 }
 
-/** All times are monotonic. */
+/** This replica's state for one host's lease. All times are monotonic. */
 interface Entry {
   lease: StoredLease['lease'];
   renewers: readonly string[];
-  /** What another replica has written since the running write read the row. */
+  /** The row that another replica has written after the running write read it. It is newer than that write's result. */
   overwritten: StoredLease | undefined;
-  /** When all grants of this process have run out. */
+  /** The time at which all grants of this process have run out. */
   grantedUntilMs: number;
-  /** The same for the replicas that this one has replaced. */
+  /** The time at which all grants of the replicas that this one has replaced have run out. */
   inheritedUntilMs: number;
   /** A write is running or has failed, so the row may differ from `lease`. */
   isInDoubt: boolean;
-  /** The running write replaces another renewer. */
+  /** Whether the running write replaces a renewer that is gone. */
   isInheriting: boolean;
+  /** The running write, if there is one. This promise never rejects. */
   writing: Promise<unknown> | undefined;
-  /** Limits the writes that one host can cause. */
+  /** The earliest time for the next `acquire`, which limits the writes that one host can cause. */
   nextAcquireMs: number;
 }
 
+/**
+ * Renews or acquires the lease for a heartbeat, and returns the JSON text of the response's `lease` field. Returns an
+ * empty string if the heartbeat asks for no lease, is not from the agent instance that the hub tracks, or cannot get a
+ * lease now. The result is a promise only if the lease could not be renewed from memory.
+ */
 export function grantLease({ leases }: { readonly leases: Leases }, heartbeat: RecordedHeartbeat): Part {
   const { sender, body, time, isFollowed } = heartbeat;
   if (!isFollowed || body.leaseHolder === undefined) return '';
@@ -71,17 +87,21 @@ export function grantLease({ leases }: { readonly leases: Leases }, heartbeat: R
   return leases.acquire(sender.entry.id, body.leaseHolder).then((grant) => field('lease', grant));
 }
 
+/** Returns a `Leases` that has loaded the stored leases. */
 export async function createLeases(deps: Deps): Promise<Leases> {
   const leases = new Leases(deps);
   await leases.load();
   return leases;
 }
 
+/** This replica's view of all leases. */
 export class Leases {
   readonly #deps: Deps;
   readonly #entries = new Map<string, Entry>();
   readonly #commit: (request: LeaseRequest) => Promise<ChangedLease>;
-  /** When this hub last found itself able to renew leases, and since when it has been able to. */
+  /**
+   * When `expire` last found this hub able to renew leases, and since when the hub has been able to without a pause.
+   */
   #servedAtMs: number;
   #servingSinceMs: number;
 
@@ -101,6 +121,7 @@ export class Leases {
     this.#servingSinceMs = this.#servedAtMs;
   }
 
+  /** Loads the stored leases, and subscribes to the changes of other replicas. Call it once, at startup. */
   async load(): Promise<void> {
     await this.#deps.updates.follow('leases', (row) => {
       const stored = openLease(this.#deps.vault, row);
@@ -109,14 +130,17 @@ export class Leases {
       if (entry.writing !== undefined) entry.overwritten = stored;
       apply(entry, stored);
     });
-    // An earlier hub process that has lost the database may still renew leases from its cache. A failover may
-    // have lost all their rows.
+    // An earlier hub process that has lost its database may still renew leases from its cache, so allow for that time.
+    // This applies even without rows, because a database failover may have lost all of them.
     const { replicas, registry } = this.#deps;
     if (!registry.isLoaded || this.#entries.size > 0 || (!replicas.isExclusive && registry.size > 0))
       this.#servingSinceMs += limits.cachedAcceptanceMs;
   }
 
-  /** Ephemeral hosts leave such leases behind without end, so only the database keeps them. */
+  /**
+   * Returns whether the lease has no renewers and its host is no longer registered, in a fleet with pools. Ephemeral
+   * hosts leave an unlimited number of such leases behind, so they are kept only in the database and not in memory.
+   */
   #isAbandoned(host: string, { lease, renewers }: StoredLease): boolean {
     const { registry } = this.#deps;
     return (
@@ -126,13 +150,16 @@ export class Leases {
 
   readonly #isGone = (replica: string) => this.#deps.replicas.stateOf(replica) === 'gone';
 
-  /** Renews from memory. Returns `undefined` if the host must `acquire` the lease first. */
+  /**
+   * Renews the lease from memory, and returns the grant. Returns `undefined` if that is not possible, in which case the
+   * caller should try `acquire`.
+   */
   renew(host: string, holder: string, nowMs: number): LeaseGrant | undefined {
     const entry = this.#entries.get(host);
     if (entry === undefined || entry.isInDoubt || this.#mayBeRestored()) return undefined;
     const { replicas, updates } = this.#deps;
     const { lease, renewers } = entry;
-    // A replica that replaces this one relies on this limit.
+    // Do not renew from a cache that is too old. A replica that inherits the lease from this one relies on this limit.
     if (typeof lease !== 'object' || nowMs - updates.asNewAtMs > limits.cachedAcceptanceMs) return undefined;
     const timeoutMs = this.#timeoutMs();
     const isCovered = renewers.includes(replicas.id) && isRenewable(lease, holder, timeoutMs, this.#deps.epoch());
@@ -141,7 +168,11 @@ export class Leases {
     return { fencingNumber: lease.fencingNumber, timeoutMs };
   }
 
-  /** Never rejects, because the rest of the heartbeat must succeed on a full disk. */
+  /**
+   * Stores this replica as a renewer of the lease for `holder`, and returns the grant. Returns `undefined` if the lease
+   * cannot be granted now: for example, while a restore waits for confirmation, within 3 seconds of the last attempt,
+   * or if the write fails. It never rejects, because the rest of the heartbeat must succeed on a full disk.
+   */
   async acquire(host: string, holder: string): Promise<LeaseGrant | undefined> {
     const { clock, log } = this.#deps;
     const entry = this.#entry(host);
@@ -159,7 +190,10 @@ export class Leases {
     return this.renew(host, holder, clock.monotonic());
   }
 
-  /** Withdraws from leases that have run out here, and inherits from replicas that are gone. Call it every second. */
+  /**
+   * Removes this replica from the leases whose grants have run out here, and inherits the leases of replicas that are
+   * gone. Does nothing while the trust record has a problem, or while the cache is outdated. Call it every second.
+   */
   async expire(): Promise<void> {
     const { clock, trust, registry } = this.#deps;
     const nowMs = clock.monotonic();
@@ -187,7 +221,11 @@ export class Leases {
     return entry.isInDoubt || entry.renewers.includes(this.#deps.replicas.id) ? 'expire' : undefined;
   }
 
-  /** Throws `lease_not_expired`. A repeated call returns the same number. */
+  /**
+   * Permanently revokes the host's expired lease, and returns the fencing number. A repeated call returns the same
+   * number. Throws `lease_not_expired` while a grant may still be valid, `host_unknown` if there is neither a host nor
+   * a lease, and `trust_unconfirmed` while the trust record has a problem, as after a restore.
+   */
   async reclaim(host: string, actor: Actor): Promise<ReclaimAnswer> {
     const { clock, trust, registry } = this.#deps;
     trust.assertConfirmed();
@@ -210,13 +248,16 @@ export class Leases {
     throw new RollcallError('lease_not_expired', { host, remainingMs });
   }
 
-  /** Returns the same object until the lease changes. A renewal is no change. */
+  /**
+   * Returns the host's cached lease, or `undefined`. The result is the same object until the lease changes, and a
+   * renewal does not count as a change.
+   */
   stored(host: string): Lease | undefined {
     const entry = this.#entries.get(host);
     return entry && this.#known(entry);
   }
 
-  /** `null` if the host has never had a lease. */
+  /** Returns the lease's state, fencing number and remaining time, or `null` if no lease of this host is cached. */
   describe(host: string): HostLease | null {
     const entry = this.#entries.get(host);
     const lease = entry && this.#known(entry);
@@ -225,7 +266,10 @@ export class Leases {
     return { state: lease.state, fencingNumber: lease.fencingNumber, remainingMs };
   }
 
-  /** Stops renewals before the write begins. The caller makes sure that no other write for this host is running. */
+  /**
+   * Writes a change of the lease, and returns the new lease. Renewals stop before the write begins. The caller must
+   * ensure that no other write for this host is running.
+   */
   #write(entry: Entry, request: LeaseRequest): Promise<Lease> {
     entry.isInDoubt = true;
     const write = async () => {
@@ -238,7 +282,8 @@ export class Leases {
         entry.isInDoubt = false;
         return lease;
       } finally {
-        // Also after a failure, because the commit may have happened. The replaced replica may renew from its cache.
+        // Do this after a failure too, because the commit may have happened. The replaced replica may keep renewing
+        // from its cache for `cachedAcceptanceMs`.
         if (entry.isInheriting) {
           const untilMs = this.#deps.clock.monotonic() + limits.cachedAcceptanceMs + this.#longestMs(entry);
           entry.inheritedUntilMs = Math.max(entry.inheritedUntilMs, untilMs);
@@ -252,28 +297,36 @@ export class Leases {
     return written;
   }
 
-  /** Another replica may have renewed the lease just now. */
+  /**
+   * Returns how long a grant from any replica may remain valid. If the lease has another renewer, that is at least a
+   * full timeout, because that replica may have renewed the lease just now.
+   */
   #remainingMs(entry: Entry, nowMs: number): number {
     const isShared = entry.renewers.some((id) => id !== this.#deps.replicas.id);
     return Math.max(this.#ownRemainingMs(entry, nowMs), isShared ? this.#longestMs(entry) : 0);
   }
 
+  /** Returns the longer of the lease's stored timeout and the configured timeout. */
   #longestMs({ lease }: Entry): number {
     return Math.max(typeof lease === 'object' ? lease.timeoutMs : 0, this.#timeoutMs());
   }
 
-  /** A restored row may have forgotten grants, so each lease counts as renewed when this process began to serve. */
+  /**
+   * Returns how long the grants of this process and its predecessors may remain valid. A restored row may lack grants,
+   * so each lease counts as renewed at the time when this process began to serve.
+   */
   #ownRemainingMs(entry: Entry, nowMs: number): number {
     const { grantedUntilMs, inheritedUntilMs } = entry;
     const othersUntilMs = Math.max(inheritedUntilMs, this.#servingSinceMs + this.#longestMs(entry));
     return Math.max(0, Math.ceil(Math.max(grantedUntilMs, othersUntilMs) - nowMs));
   }
 
-  /** A restored database may have forgotten a reclaim. */
+  /** Returns whether the database may be an old copy. Such a copy may lack a reclaim, so no lease may be granted. */
   #mayBeRestored(): boolean {
     return this.#deps.trust.problem !== null;
   }
 
+  /** Returns the entry's lease, after replacing a damaged one with the result of `recoverLease`. */
   #known(entry: Entry): Lease | undefined {
     if (entry.lease === 'unreadable') entry.lease = recoverLease(entry.lease, this.#context());
     return entry.lease;
@@ -291,7 +344,7 @@ export class Leases {
   }
 
   #context(): LeaseContext {
-    // After a restore, the hub's own time is that of the backup.
+    // After a restore, the hub's own time is that of the backup, so use the wall clock if it is later.
     const { nowMs, aheadMs } = this.#deps.clock.read();
     const safeNumber = numberAbove(nowMs + Math.max(0, aheadMs));
     return { timeoutMs: this.#timeoutMs(), epoch: this.#deps.epoch(), safeNumber };

@@ -1,4 +1,7 @@
-/** Converts between a host's entry and its row in `liveness`. */
+/**
+ * Converts between a host's in-memory entry and its row in the table `liveness`. Through that row, replicas (hub
+ * processes) share what they observe in the host's heartbeats. `liveness.ts` decides when to write and read it.
+ */
 
 import { type InstanceState, isAhead, isFresh, isUnsynchronized, noInstances } from '@rollcall/core/liveness';
 import { intern } from '../../database/intern.ts';
@@ -11,7 +14,7 @@ import { mergeUsedVersions } from './used-versions.ts';
 /** A smaller change of a host's clock skew causes no write. */
 const SKEW_STORED_MS = 5_000;
 
-/** Fields that describe the last heartbeat and have no column. The later heartbeat wins. */
+/** Fields that describe the last heartbeat and have no column. A merge keeps the values of the later heartbeat. */
 const latestFields = [
   'certificate',
   'reportsOverdue',
@@ -24,16 +27,19 @@ const latestFields = [
   'unprovenServers',
 ] as const;
 
-/** Times of the hub's clock. The later time wins. */
+/** Fields that contain a time of the hub's clock. A merge keeps the later time. */
 const timeFields = ['withoutKeyAt', 'weakerCredentialSeenAt'] as const;
 
-/** Monotonic times, which are stored as ages. The later time wins. */
+/** Fields that contain a monotonic time, which is stored as an age. A merge keeps the later time. */
 const monotonicFields = ['strongestSeenMonotonic', 'pinSeenMonotonic', 'refusedMonotonic', 'cloneAlertedAt'] as const;
 
 type Copied = (typeof latestFields | typeof timeFields)[number] | 'incarnation' | 'behind' | 'pinSeenFrom';
 type Aged = (typeof monotonicFields)[number] | 'seenMonotonic' | 'presentedOld';
 
-/** The JSON in `details`. Each monotonic time is replaced by its age, because replicas share no such clock. */
+/**
+ * The JSON in the column `details`. Each monotonic time is replaced by its age, because the monotonic clocks of
+ * different processes cannot be compared.
+ */
 export interface Details extends Pick<HostEntry, Copied | Aged | 'usedVersions'> {
   readonly pinSeenAt: number | null;
   readonly superseded: InstanceState['superseded'];
@@ -41,6 +47,10 @@ export interface Details extends Pick<HostEntry, Copied | Aged | 'usedVersions'>
   readonly sentOther: readonly (NonNullable<AssignmentEntry['sentOther']> & { secret: string; revision: number })[];
 }
 
+/**
+ * Returns the row for an entry. `witness` is the id of the replica that receives the host's heartbeats, or `null`.
+ * `nowMs` is monotonic.
+ */
 export function toRow(entry: HostEntry, witness: string | null, nowMs: number): Omit<LivenessTable, 'mac'> {
   return {
     host: entry.id,
@@ -84,7 +94,10 @@ function toDetails(entry: HostEntry, nowMs: number): Partial<Details> {
   return details;
 }
 
-/** Applies what survives a restart of all replicas. None of these columns makes a host fresh. */
+/**
+ * Copies the row's columns, which survive a restart of all replicas, into the entry. Does nothing if the host has never
+ * been seen. None of these values makes the host count as online.
+ */
 export function applyColumns(
   entry: HostEntry,
   row: LivenessTable,
@@ -108,18 +121,19 @@ export function applyColumns(
 }
 
 /**
- * Adds another replica's observations to the entry. Ages count from `nowMs`, so a warning lasts a little too long
- * rather than too short.
+ * Merges the observations in another replica's row into the entry. Ages are counted back from `nowMs`, although the row
+ * is slightly older, so a warning lasts a little too long rather than too short.
  */
 export function mergeRow(entry: HostEntry, row: LivenessTable, details: Details, nowMs: number): void {
-  // Keep this replica's count of a former instance's heartbeats, or frequent writes could hide a clone.
+  // Keep this replica's higher heartbeat count for a former agent instance. Otherwise frequent writes could hide a
+  // cloned host.
   const superseded = details.superseded.map(
     (stored) =>
       entry.instances.superseded.find((own) => own.instance === stored.instance && own.seq > stored.seq) ?? stored,
   );
   const current = row.instance === '' ? null : { instance: row.instance, seq: row.seq };
   if (!isAhead(entry.instances, { current, superseded })) {
-    // A cached publication would keep the next heartbeat from correcting these two fields.
+    // Drop the cached result of the last published key, or the next heartbeat could not correct these two fields.
     if (entry.publishing !== details.publishing || entry.unusableKey !== details.unusableKey) entry.publication = null;
     applyColumns(entry, row, superseded);
     copy<Pick<HostEntry, Copied>>(entry, details, latestFields);
@@ -136,7 +150,9 @@ export function mergeRow(entry: HostEntry, row: LivenessTable, details: Details,
   }
   entry.presentedOld = laterUse(entry.presentedOld, details.presentedOld, nowMs);
   for (const { secret, revision, ...sent } of details.sentOther) {
-    const assignment = entry.assignments.find((held) => held.secret === secret && held.wanted?.revision === revision);
+    const assignment = entry.assignments.find(
+      (candidate) => candidate.secret === secret && candidate.wanted?.revision === revision,
+    );
     if (assignment !== undefined) assignment.sentOther = laterUse(assignment.sentOther, sent, nowMs);
   }
   for (const [fingerprint, seen] of details.pending) {
@@ -146,6 +162,7 @@ export function mergeRow(entry: HostEntry, row: LivenessTable, details: Details,
   }
 }
 
+/** Returns the entry's values whose change other replicas must learn. An ordinary heartbeat changes none of them. */
 export function summarize(entry: HostEntry): Summary {
   const pending = pendingOf(entry);
   const { strongestSeenMonotonic, intervalMs } = entry;
@@ -185,6 +202,7 @@ export function summarize(entry: HostEntry): Summary {
   ];
 }
 
+/** Returns the heartbeat statistics of the host's keys that await an operator's decision. */
 function pendingOf({ otherKeys, pendingHeartbeats }: HostEntry): Details['pending'] {
   return otherKeys.flatMap(({ state, fingerprint }): Details['pending'] => {
     const seen = pendingHeartbeats.get(fingerprint);
@@ -192,16 +210,21 @@ function pendingOf({ otherKeys, pendingHeartbeats }: HostEntry): Details['pendin
   });
 }
 
-/** Ignores the interval, whose change is not urgent. */
+/**
+ * Returns whether two summaries are so similar that no write is needed. Ignores small changes of the clock skew, and
+ * the heartbeat interval, whose change is not urgent.
+ */
 export function isSameSummary(a: Summary, b: Summary): boolean {
   const isSkewClose = Math.abs((a[0] ?? 0) - (b[0] ?? 0)) <= SKEW_STORED_MS;
   return isSkewClose && a.every((value, index) => index < 2 || value === b[index]);
 }
 
+/** Returns the later of two times, ignoring `null`. */
 export function later(a: number | null, b: number | null): number | null {
   return a === null || b === null ? (a ?? b) : Math.max(a, b);
 }
 
+/** Returns the later of two observations. In `aged`, `monotonicMs` is an age, which the result converts to a time. */
 function laterUse<T extends { readonly monotonicMs: number }>(own: T | null, aged: T | null, nowMs: number): T | null {
   if (aged === null) return own;
   const monotonicMs = nowMs - aged.monotonicMs;

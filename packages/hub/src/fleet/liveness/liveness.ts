@@ -1,6 +1,10 @@
 /**
- * Shares what heartbeats show between replicas (docs/design/replicas.md#liveness). A replica writes a host's row when
- * something changes, including when heartbeats begin or stop. An ordinary heartbeat causes no write.
+ * Shares what heartbeats show about each host between replicas, which are the hub processes that use one database
+ * (docs/design/replicas.md#liveness). A replica writes a host's row in `liveness` when something changes, including
+ * when heartbeats begin or stop. An ordinary heartbeat causes no write.
+ *
+ * The row names the host's *witness*: the replica that receives its heartbeats. While the witness is running, the other
+ * replicas assume that the heartbeats continue. An entry is *settled* while it needs no check for changes.
  */
 
 import { limits } from '@rollcall/core/limits';
@@ -19,7 +23,10 @@ import type { Registry } from '../registry/registry.ts';
 import { applyColumns, type Details, isSameSummary, later, mergeRow, summarize, toRow } from './liveness-row.ts';
 import { mergeUsedVersions } from './used-versions.ts';
 
-/** An unchanged host is written again after this many intervals, and at most once in `LIVENESS_REFRESH_MS`. */
+/**
+ * The row of an unchanged host is rewritten after this many heartbeat intervals, but at most once per
+ * `LIVENESS_REFRESH_MS`.
+ */
 const LIVENESS_REFRESH_INTERVALS = 60;
 const LIVENESS_REFRESH_MS = 60_000;
 
@@ -27,21 +34,26 @@ interface Deps extends SharedTables {
   readonly clock: HubClock;
   readonly registry: Registry;
   readonly replicas: Replicas;
-  /** Another replica has seen a change of this host. */
+  /** Called when this replica reads a host's row, as it does after another replica has written a change. */
   readonly onMerged?: (host: string) => void;
 }
 
 type SealedRow = LivenessTable & { mac: Uint8Array };
 
+/** Writes this replica's observations of hosts, and merges those of other replicas into the registry's entries. */
 export class SharedLiveness {
   readonly #deps: Deps;
-  /** The other replicas that receive heartbeats. The hosts of each share one object, so marking it as lost updates them all. */
+  /**
+   * The other replicas that receive heartbeats, by id. All hosts of one replica share one object, so marking it as lost
+   * updates them all.
+   */
   readonly #witnesses = new Map<string, { -readonly [Field in keyof Witness]: Witness[Field] }>();
 
   private constructor(deps: Deps) {
     this.#deps = deps;
   }
 
+  /** Loads the stored liveness and inventories into the registry, and subscribes to the writes of other replicas. */
   static async create(deps: Deps): Promise<SharedLiveness> {
     const liveness = new SharedLiveness(deps);
     const { registry, replicas, updates } = deps;
@@ -59,30 +71,33 @@ export class SharedLiveness {
     return liveness;
   }
 
-  /** Reads what other replicas have written, and checks that they still run. */
+  /** Reads what other replicas have written, and checks whether the witnesses are still running. */
   async catchUp(): Promise<void> {
     await this.#deps.updates.catchUp();
     for (const id of this.#witnesses.keys()) this.#checkWitness(id);
   }
 
-  /** After a pause or without the database, this replica cannot tell a silent host from one that has moved. */
+  /**
+   * Returns whether this replica's view of the other replicas is outdated, as after a pause or a database outage. It
+   * then cannot distinguish a silent host from one that has moved to another replica.
+   */
   isBehind(nowMs: number): boolean {
     const { replicas, updates } = this.#deps;
     return replicas.others().length > 0 && nowMs - updates.asNewAtMs > limits.witnessHandoverMs;
   }
 
-  /** Call it every second. */
+  /** Writes the rows of the hosts that have changed or are due for a refresh. Call it every second. */
   async writeChanges(): Promise<void> {
     if (this.isBehind(this.#deps.clock.monotonic())) await this.catchUp();
     const { clock, registry } = this.#deps;
     const nowSeconds = Math.ceil(clock.monotonic() / 1_000);
-    // A start or a new interval makes all rows old together. The limit spreads their writes.
+    // After a start or a change of the interval, all rows are due for a refresh at once. The limit spreads the writes.
     let refreshes = limits.storeBatchRows;
     const due: HostEntry[] = [];
     await inSlices(clock, registry.cached(), (entry) => {
       if (!isUnsettled(entry, nowSeconds)) return;
       const nowMs = clock.monotonic();
-      const isDue = this.#hasChanged(entry, nowMs) || (entry.dirty && isOld(entry, nowMs) && refreshes-- > 0);
+      const isDue = this.#hasChanged(entry, nowMs) || (entry.dirty && needsRefresh(entry, nowMs) && refreshes-- > 0);
       if (isDue) due.push(entry);
       else entry.dirty = false;
       entry.settledUntilSeconds = isDue ? 0 : settledUntilSeconds(entry);
@@ -90,14 +105,20 @@ export class SharedLiveness {
     await this.#write(due);
   }
 
-  /** Call it after a heartbeat. The comparison is cheap now, because the entry is in the processor's cache. */
+  /**
+   * Marks the entry as settled if it needs no write, so that `writeChanges` skips it. Call it right after a heartbeat,
+   * when the comparison is cheap because the entry is in the processor's cache.
+   */
   settleIfUnchanged(entry: HostEntry, nowMs: number): void {
-    if (this.#hasChanged(entry, nowMs) || isOld(entry, nowMs)) return;
+    if (this.#hasChanged(entry, nowMs) || needsRefresh(entry, nowMs)) return;
     entry.dirty = false;
     entry.settledUntilSeconds = settledUntilSeconds(entry);
   }
 
-  /** Also writes the time and sequence number of each host's last heartbeat. Call it before the replica stops. */
+  /**
+   * Writes all unwritten state, including the time and sequence number of each host's last heartbeat. Call it before
+   * the replica stops.
+   */
   async writeAll(): Promise<void> {
     const isUnwritten = ({ dirty, isInventoryDirty, seenMonotonic: seen, storedMonotonic }: HostEntry) =>
       dirty || isInventoryDirty || (seen !== null && seen > storedMonotonic);
@@ -118,7 +139,7 @@ export class SharedLiveness {
     const { db, clock, updates } = this.#deps;
     for (const batch of inBatches(due)) {
       try {
-        // The transaction has caught up, so these rows include what other replicas have written.
+        // A write transaction first reads the updates of other replicas, so these rows include their observations.
         await transact(db, async (tx) => {
           await upsertRows(
             tx,
@@ -141,7 +162,7 @@ export class SharedLiveness {
     await flushInventories(this.#deps, due);
   }
 
-  /** Returns the row to write, and notes it as written. */
+  /** Returns the row to write, and marks the entry as written. */
   #store(entry: HostEntry): SealedRow {
     const { clock, replicas, vault } = this.#deps;
     const nowMs = clock.monotonic();
@@ -155,15 +176,19 @@ export class SharedLiveness {
     return sealRow<SealedRow>(vault, 'liveness', toRow(entry, witness, nowMs));
   }
 
-  /** Of the details, only the used versions survive a restart of all replicas. */
+  /**
+   * Applies a row from an earlier run of the hub. Of its details, only the used versions survive a restart of all
+   * replicas.
+   */
   #restore(entry: HostEntry, row: LivenessTable): void {
     applyColumns(entry, row);
-    // Skips the MAC and the parser for hosts without shared tokens, so that a large fleet loads sooner.
+    // Skip the MAC check and the parser for hosts without shared tokens, so that a large fleet loads faster.
     if (row.details?.includes('"usedVersions"') !== true) return;
     if (readOrUnreadable(() => openRow(this.#deps.vault, 'liveness', row as SealedRow)) === 'unreadable') return;
     mergeUsedVersions(entry, (JSON.parse(row.details) as Details).usedVersions);
   }
 
+  /** Verifies a row that a running replica may have written, and merges it into the entry. */
   #merge(entry: HostEntry, row: LivenessTable, isRecent: boolean): void {
     const { clock, replicas, updates, vault } = this.#deps;
     if (readOrUnreadable(() => openRow(vault, 'liveness', row as SealedRow)) === 'unreadable') {
@@ -195,6 +220,7 @@ export class SharedLiveness {
     entry.dirty = !isSameSummary(entry.stored, summarize(entry));
   }
 
+  /** Returns the shared object for this replica, after updating whether the replica is still running. */
   #checkWitness(id: string): Witness {
     const nowMs = this.#deps.clock.monotonic();
     const witness = this.#witnesses.get(id) ?? { id, currentUntilMs: nowMs, lostAtMs: null };
@@ -209,20 +235,27 @@ function settledUntilSeconds(entry: HostEntry): number {
   return entry.isWitnessedHere ? Math.floor(settledUntilMs(entry) / 1_000) : 0;
 }
 
-/** This runs for every host each second, so it reads only three neighboring fields. */
+/**
+ * Returns whether the entry needs a check for changes. This runs for every host each second, so it reads only three
+ * fields that are adjacent in memory.
+ */
 function isUnsettled(entry: HostEntry, nowSeconds: number): boolean {
   return entry.dirty || entry.isInventoryDirty || entry.settledUntilSeconds <= nowSeconds;
 }
 
 /**
- * Whether the stored interval or time of the last heartbeat needs a refresh. Both matter only after a crash. An overloaded
- * hub changes the interval of all hosts, and must not add a write for each of them to its load.
+ * Returns whether the stored interval or time of the last heartbeat needs a refresh. Both matter only after a crash, so
+ * these writes are rate-limited: an overloaded hub changes the interval of all hosts, and must not add a write for each
+ * of them to its load.
  */
-function isOld({ isWitnessedHere, stored, storedMonotonic, intervalMs }: HostEntry, nowMs: number): boolean {
+function needsRefresh({ isWitnessedHere, stored, storedMonotonic, intervalMs }: HostEntry, nowMs: number): boolean {
   const afterMs = Math.max(LIVENESS_REFRESH_MS, LIVENESS_REFRESH_INTERVALS * intervalMs);
   return isWitnessedHere && (nowMs - storedMonotonic >= afterMs || stored?.[1] !== intervalMs);
 }
 
+/**
+ * Returns a copy of the entry without this replica's observations. Merging a row into it shows what the row alone says.
+ */
 function withoutObservations({
   id,
   incarnation,

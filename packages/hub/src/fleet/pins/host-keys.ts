@@ -1,4 +1,8 @@
-/** Host keys in the database: pinned, pending, observed and approved. */
+/**
+ * Reads and writes the table `host_keys`. A host key is the public key to which the hub encrypts a host's secrets, and
+ * the agent *publishes* it in heartbeats. Each key is in one of four states, described below: pinned (trusted),
+ * pending, observed or approved. *First use* means pinning the first key that a host publishes, without a join token.
+ */
 
 import { RollcallError } from '@rollcall/core/errors';
 import { type HeldPin, type HeldPins, noProofs, type ProofHistory } from '@rollcall/core/pins';
@@ -33,7 +37,7 @@ export interface PinnedKey extends HostKey {
 export interface PendingKey extends HostKey {
   readonly state: 'pending';
   readonly public: Uint8Array;
-  /** Fingerprint of the pinned key. */
+  /** The fingerprint of the pinned key that this key would replace. */
   readonly challenges: string;
   readonly address: string;
   readonly startup: string;
@@ -53,7 +57,7 @@ export interface ObservedKey extends HostKey {
 /** An operator approved this key before the host published it. A host has at most one. */
 interface ApprovedKey extends HostKey {
   readonly state: 'approved';
-  /** From `approvalBy`. A new column would invalidate the MACs of existing rows. */
+  /** Who approved the key, as `approvalBy` encodes it. A new column would invalidate the MACs of existing rows. */
   readonly proofs?: string | null;
 }
 
@@ -77,15 +81,18 @@ const selectOfHosts = compileOnce((db, hosts: readonly string[]) =>
 );
 
 /**
- * The keys of one host, oldest first. Throws `store_unreadable` if one row is corrupt, because that row may be the
- * pinned key.
+ * Returns the keys of one host, oldest first. Throws `store_unreadable` if any row is corrupt, because that row may be
+ * the pinned key.
  */
 export async function findHostKeys(db: Db, vault: Vault, host: string): Promise<HostKeyRecord[]> {
   const rows = await selectOfHosts(db, [host]);
   return rows.map((row) => openRow<HostKeysTable>(vault, 'host_keys', row) as HostKeyRecord);
 }
 
-/** Like `findHostKeys`, for the hosts of one transaction. */
+/**
+ * Like `findHostKeys`, for a batch of hosts. A host with a corrupt row is `unreadable`, and a host without keys is
+ * omitted.
+ */
 export async function findKeysOfHosts(
   db: Db,
   vault: Vault,
@@ -106,7 +113,9 @@ export async function findIntactPin(db: Db, vault: Vault, host: string): Promise
   return pin === 'unreadable' ? undefined : (pin as PinnedKey | undefined);
 }
 
-/** Throws `store_unreadable`, as `findHostKeys` does. */
+/**
+ * Returns the pinned key, or `undefined` if there is none. Throws `store_unreadable` if any key of the host is corrupt.
+ */
 export async function findPin(db: Db, vault: Vault, host: string): Promise<PinnedKey | undefined> {
   return keysInState(await findHostKeys(db, vault, host), 'pinned')[0];
 }
@@ -126,7 +135,7 @@ export async function listHostKeys(
   return keys as Map<string, Readable<readonly HostKeyRecord[]>>;
 }
 
-/** Like `findHostKeys`, for many hosts. */
+/** Like `findKeysOfHosts`, for any number of hosts that match `filter`. */
 export async function findKeysWhere(
   db: Db,
   vault: Vault,
@@ -145,7 +154,10 @@ export async function findKeysWhere(
   return keys as Map<string, Readable<readonly HostKeyRecord[]>>;
 }
 
-/** The intact pins that a key rotation has set. The query skips all others, which saves verifying them. */
+/**
+ * Returns the intact pinned keys that resulted from a key rotation. The query skips all others, which saves verifying
+ * them.
+ */
 export async function listRotatedPins(db: Db, vault: Vault, filter: HostFilter): Promise<PinnedKey[]> {
   const pins = db.selectFrom('host_keys').selectAll().where(filter('host')).where('state', '=', 'pinned');
   const rows = await pins.where('proofs', 'like', '%"generation"%').execute();
@@ -155,6 +167,7 @@ export async function listRotatedPins(db: Db, vault: Vault, filter: HostFilter):
   return opened.filter((pin) => pin !== 'unreadable');
 }
 
+/** Returns those of `keys` that are in `state`. */
 export function keysInState<Wanted extends State>(
   keys: readonly HostKeyRecord[],
   state: Wanted,
@@ -170,10 +183,12 @@ export async function writeHostKeys(tx: Tx, vault: Vault, keys: readonly HostKey
 
 const parseHistory = createIntern((text) => JSON.parse(text) as ProofHistory);
 
+/** Returns the counters and flags that are stored with a pinned key, or `noProofs` if there are none. */
 export function historyOf(pin: PinnedKey | undefined): ProofHistory {
   return typeof pin?.proofs === 'string' ? parseHistory(pin.proofs) : noProofs;
 }
 
+/** Stores a pinned key together with its counters and flags. */
 export function writePin(tx: Tx, vault: Vault, pin: PinnedKey, history: ProofHistory): Promise<void> {
   return writeHostKeys(tx, vault, [{ ...pin, proofs: JSON.stringify(history) }]);
 }
@@ -184,11 +199,15 @@ export async function deleteHostKeys(tx: Tx, host: string, fingerprint?: string)
   await (fingerprint === undefined ? query : query.where('fingerprint', '=', fingerprint)).execute();
 }
 
+/** Returns the value of the column `proofs` for a key that this operator has approved. */
 export function approvalBy(operator: string): string {
   return JSON.stringify({ approvedBy: operator });
 }
 
-/** Withdraws the approvals of keys that their hosts have not published yet: all, or those of one operator. Returns the hosts. */
+/**
+ * Withdraws the approvals of keys that their hosts have not published yet: all of them, or those of one operator.
+ * Returns the affected hosts, sorted.
+ */
 export async function deleteApprovedKeys(tx: Tx, operator?: string): Promise<string[]> {
   const all = tx.deleteFrom('host_keys').where('state', '=', 'approved');
   const query = operator === undefined ? all : all.where('proofs', '=', approvalBy(operator));
@@ -198,7 +217,10 @@ export async function deleteApprovedKeys(tx: Tx, operator?: string): Promise<str
 
 // Converts the stored keys of a host for the decisions in core.
 
-/** Read `host` and `keys` in the transaction that acts on the decision. */
+/**
+ * Returns the host's key state in the form that the pinning rules in core use. Throws `host_unknown` for a removed
+ * host. Read `host` and `keys` in the transaction that acts on the decision.
+ */
 export function toHeldPins(host: HostRecord, keys: Readable<readonly HostKeyRecord[]>): HeldPins {
   if (host.status === 'removed') throw new RollcallError('host_unknown', { host: host.id });
   const readable = keys === 'unreadable' ? [] : keys;
@@ -212,7 +234,7 @@ export function toHeldPins(host: HostRecord, keys: Readable<readonly HostKeyReco
   };
 }
 
-/** The key of this host that first use accepts, if there is one. */
+/** Returns the observed key that trust on first use may pin, or `undefined` if there is none. */
 export function findFirstUse(observed: readonly ObservedKey[]): ObservedKey | undefined {
   return observed.find(({ first_use_until }) => first_use_until !== null);
 }

@@ -1,4 +1,8 @@
-/** Pools and their members in the database. */
+/**
+ * Reads and writes pools and their members in the database. A pool is a named group of hosts, which join with the
+ * pool's token or with a platform JWT that matches the pool's rule. In an *ephemeral* pool, hosts that stop sending
+ * heartbeats expire, and then count as *vanished*.
+ */
 import { concatBytes } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import type { ServiceIdentity } from '@rollcall/core/keys';
@@ -14,24 +18,33 @@ import type { Place, Vault } from '../../database/vault.ts';
 
 export interface Pool {
   readonly name: string;
-  /** The ids with which hosts may join, such as `web-*`. */
+  /** The pattern for the ids with which hosts may join, such as `web-*`. */
   readonly hosts: string;
   readonly maxHosts: number;
-  /** `null` unless the pool is ephemeral. */
+  /** How long a host may be silent before it expires; `null` unless the pool is ephemeral. */
   readonly expireAfterMs: number | null;
   /** Whether rotations wait for an operator when hosts have vanished. Absent in the pools of 0.3.0. */
   readonly vanishedHosts?: 'stop' | 'warn' | undefined;
   readonly jwt?: JwtRule | undefined;
-  /** Random hex digits that change with `jwt`. */
+  /** The id of the JWT rule: random hex digits that change whenever `jwt` changes. */
   readonly ruleId: string;
   readonly identities: readonly ServiceIdentity[];
   /** Newest first, at most two. */
   readonly tokens: readonly PoolToken[];
-  /** Random hex digits that tell it from an earlier pool with its name. Absent in pools of release 0.3.0. */
+  /**
+   * Random hex digits that distinguish the pool from an earlier one with the same name. Absent in pools of release
+   * 0.3.0.
+   */
   readonly id?: string;
-  /** Hosts that departed before this time were in an earlier pool with its name. Absent in pools of releases up to 0.4.0. */
+  /**
+   * When the pool was created. Hosts that departed before this time were in an earlier pool with the same name. Absent
+   * in pools of releases up to 0.4.0.
+   */
   readonly createdAtMs?: number;
-  /** Tickets of earlier epochs no longer bring back a host that a restore has lost. */
+  /**
+   * The lowest epoch whose tickets are accepted. A ticket is a signed proof of membership, with which a host rejoins
+   * after the hub was restored from a backup that lacks the host.
+   */
   readonly ticketsFromEpoch?: number;
 }
 
@@ -51,24 +64,30 @@ export type Member = Omit<PoolMembersTable, 'mac'>;
 
 const KEY_BYTES = 32;
 
+/** Returns the location to which the pool's encrypted token keys are bound. */
 export const poolKeysPlace = (name: string): Place => ({ table: 'pools', row: name, column: 'keys' });
 
-/** Sorted by name. */
+/** Returns all pools, sorted by name. A pool with a damaged row is `unreadable`. */
 export async function listPools(db: Db, vault: Vault): Promise<Map<string, Readable<Pool>>> {
   const rows = await db.selectFrom('pools').selectAll().orderBy('name').execute();
   return new Map(rows.map((row) => [row.name, readOrUnreadable(() => openPool(vault, row))]));
 }
 
+/** Returns the pools whose rows are not damaged. */
 export function readablePools(pools: ReadonlyMap<string, Readable<Pool>>): Pool[] {
   return [...pools.values()].filter((pool) => pool !== 'unreadable');
 }
 
+/** Returns the pool, or `undefined` if it does not exist. Throws `store_unreadable` if its row is damaged. */
 export async function findPool(db: Db, vault: Vault, name: string): Promise<Pool | undefined> {
   const row = await db.selectFrom('pools').selectAll().where('name', '=', name).executeTakeFirst();
   return row && openPool(vault, row);
 }
 
-/** `undefined` if the pool that the host has left was deleted, even if a later one has its name. */
+/**
+ * Returns the pool that the host is or was a member of. Returns `undefined` if that pool was deleted, even if a later
+ * pool has the same name.
+ */
 export async function findPoolOf(
   db: Db,
   vault: Vault,
@@ -78,7 +97,7 @@ export async function findPoolOf(
   return state === 'member' || since >= (pool?.createdAtMs ?? 0) ? pool : undefined;
 }
 
-/** Throws `pool_unknown`. */
+/** Like `findPool`, but throws `pool_unknown` if the pool does not exist. */
 export async function readPool(db: Db, vault: Vault, name: string): Promise<Pool> {
   const pool = await findPool(db, vault, name);
   if (pool === undefined) throw new RollcallError('pool_unknown', { name });
@@ -96,6 +115,7 @@ function openPool(vault: Vault, stored: PoolsTable): Pool {
   };
 }
 
+/** Creates or replaces the pool, with its token keys encrypted, and records a change so that all replicas reload it. */
 export async function writePool(tx: Tx, vault: Vault, pool: Pool): Promise<void> {
   const { name, tokens } = pool;
   const settings = JSON.stringify({ ...pool, tokens: tokens.map(({ key: _key, ...token }) => token) });
@@ -105,18 +125,24 @@ export async function writePool(tx: Tx, vault: Vault, pool: Pool): Promise<void>
   await recordChange(tx);
 }
 
-/** The ids of a pool's tokens and rule. The trust record revokes an id for good once it has left the database. */
+/**
+ * Returns the ids of a pool's tokens and JWT rule. Once an id has disappeared from the database, the trust record
+ * treats it as revoked permanently.
+ */
 export function credentialIdsOf({ tokens, jwt, ruleId }: Pool): string[] {
   return [...tokens.map(({ id }) => id), ...(jwt === undefined ? [] : [ruleId])];
 }
 
-/** Also finds a host that has departed. */
+/**
+ * Returns the host's membership, even if the host has left or expired, or `undefined` if it has none. Throws
+ * `store_unreadable` if the row is damaged.
+ */
 export async function findMember(db: Db, vault: Vault, host: string): Promise<Member | undefined> {
   const row = await db.selectFrom('pool_members').selectAll().where('host', '=', host).executeTakeFirst();
   return row && openRow<PoolMembersTable>(vault, 'pool_members', row);
 }
 
-/** Like `findMember`, for many hosts. */
+/** Like `findMember`, for many hosts. A damaged row is `unreadable`. */
 export async function findMembers(
   db: Db,
   vault: Vault,
@@ -134,7 +160,7 @@ export async function findMembers(
   return members;
 }
 
-/** The ids of the hosts that are in the pool now, sorted. */
+/** Returns the sorted ids of the pool's current members. Throws `store_unreadable` if one of their rows is damaged. */
 export function listMembers(db: Db, vault: Vault, pool: string): Promise<string[]> {
   return readPages(
     membersOf(db, pool).selectAll(),
@@ -143,6 +169,7 @@ export function listMembers(db: Db, vault: Vault, pool: string): Promise<string[
   );
 }
 
+/** Returns the number of the pool's current members, without verifying their rows. */
 export async function countMembers(db: Db, pool: string): Promise<number> {
   const row = await membersOf(db, pool)
     .select((e) => e.fn.countAll().as('members'))
@@ -154,11 +181,14 @@ function membersOf(db: Db, pool: string) {
   return db.selectFrom('pool_members').where('pool', '=', pool).where('state', '=', 'member');
 }
 
-/** Also write the row of the host, so that caches notice the change. */
+/**
+ * Creates or replaces a membership. The caller must also write the host's own row, so that caches notice the change.
+ */
 export function writeMember(tx: Tx, vault: Vault, member: Member): Promise<void> {
   return writeMembers(tx, vault, [member]);
 }
 
+/** Like `writeMember`, for many hosts. */
 export function writeMembers(tx: Tx, vault: Vault, members: readonly Member[]): Promise<void> {
   return upsertRows(
     tx,
@@ -168,6 +198,7 @@ export function writeMembers(tx: Tx, vault: Vault, members: readonly Member[]): 
   );
 }
 
+/** Deletes the host's membership row, if it has one. */
 export async function deleteMember(tx: Tx, host: string): Promise<void> {
   await tx.deleteFrom('pool_members').where('host', '=', host).execute();
 }

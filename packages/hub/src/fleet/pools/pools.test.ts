@@ -137,7 +137,7 @@ describe('a pool token', () => {
     expect([await codeOf(join('web-3')), await codeOf(join('web-3', next.token))]).toEqual(['unauthenticated', 'done']);
   });
 
-  it('ends with the operator who issued it', async () => {
+  it('is revoked when the operator who issued it is removed', async () => {
     await addOperator(hub, 'eve', 'operator', operator);
     const hers = await issuePoolToken(hub, 'web', {}, { ...operator, id: 'eve', authMethod: 'operator-token' });
     expect(await removeOperator(hub, 'eve', operator)).toMatchObject({ revokedPoolTokens: ['web'] });
@@ -162,7 +162,7 @@ it.each([true, false])('a restore undoes no revocation in a pool (revoked: %s)',
 });
 
 describe('an ephemeral host', () => {
-  it('leaves for good, but only if its pool opts in', async () => {
+  it('can leave permanently, but only while its pool is ephemeral', async () => {
     const first = await join('web-1');
     const second = await join('web-2');
     await leave(hub, first);
@@ -203,7 +203,7 @@ describe('an ephemeral host', () => {
     expect(registered()).toEqual([]);
   });
 
-  it('stays while much of its pool is silent, until an operator decides', async () => {
+  it('does not expire while much of its pool is silent, until an operator decides', async () => {
     const [alive] = [await join('web-1'), await join('web-2'), await join('web-3'), await join('web-4')];
     await pass(2 * LONG_MS, alive);
     expect(registered()).toHaveLength(4);

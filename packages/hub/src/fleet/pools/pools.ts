@@ -1,4 +1,8 @@
-/** What a replica knows about pools beyond their rows: which hosts are silent, and which joins it has refused. */
+/**
+ * One hub process's in-memory state about pools: which members are silent or due to expire, and which joins it has
+ * refused. A pool is a named group of hosts that join with a common token or JWT rule. In an *ephemeral* pool, silent
+ * hosts expire. Expiry pauses if much of a pool falls silent at once, because that may be a network partition.
+ */
 import { limits } from '@rollcall/core/limits';
 import { decideExpiry, type Expiry, hasWitness, type PoolHost } from '@rollcall/core/liveness';
 import type { Log } from '@rollcall/core/ports';
@@ -20,14 +24,18 @@ interface Deps {
 
 type Refusal = PoolRow['refusedJoins'][number];
 
-/** If the hub could not watch its hosts for this long, their silence starts again. */
+/** If the hub could not receive heartbeats for this long, it measures the silence of all hosts from zero again. */
 const OUTAGE_MS = 10_000;
-/** After a partition, agents come back one by one, as their backoff ends. The last ones must not expire meanwhile. */
+/**
+ * How long expiry stays paused after a partition. Agents reconnect one by one as their backoff ends, and the last ones
+ * must not expire in the meantime.
+ */
 const RECONNECT_MS = 2 * limits.backoffMaxMs;
 const CAUSES_KEPT = 10;
 const CAUSE_CHARACTERS = 1_000;
 const LOG_EVERY_MS = 60_000;
 
+/** Gives access to the valid pools, and computes which of their hosts are silent or have expired. */
 export class Pools {
   readonly #deps: Deps;
   readonly #refusals = new Map<string, readonly Refusal[]>();
@@ -38,13 +46,13 @@ export class Pools {
   #loggedSinceMs = 0;
   #watchedAtMs: number;
   #watchingSinceMs: number;
-  /** The pools whose pause this replica has reported. */
+  /** The pools for which this replica has reported that expiry is paused. */
   readonly reportedPauses = new Set<string>();
-  /** When the job next expires hosts, and deletes what has ended; monotonic. */
+  /** The monotonic times at which the pool job next expires hosts, and next deletes obsolete rows. */
   readonly due = { expiryMs: 0, cleanupMs: 0 };
-  /** The ids of the pool tokens when the job last deleted the joins of ended ones. */
+  /** The ids of the valid pool tokens at the time when the job last deleted the join records of all other tokens. */
   sweptTokens: string | undefined;
-  /** When this replica last recorded a copied state, by pool; monotonic. */
+  /** When this replica last raised an alert about a host with copied state, by pool; monotonic. */
   readonly copyAlertedAtMs = new Map<string, number>();
 
   constructor(deps: Deps) {
@@ -53,34 +61,41 @@ export class Pools {
     this.#watchingSinceMs = this.#watchedAtMs;
   }
 
-  /** Includes what another replica has just changed. */
+  /** Like `get`, but first reads the database, so that the result includes what another replica has just changed. */
   async find(name: string): Promise<Pool | undefined> {
     await this.#deps.registry.catchUp();
     return this.get(name);
   }
 
+  /**
+   * Returns the cached pool without its revoked credentials, or `undefined` if it does not exist or its row is damaged.
+   */
   get(name: string | null): Pool | undefined {
     const pool = this.#deps.registry.pools.get(name ?? '');
     return typeof pool === 'object' ? withValidCredentials(this.#deps.trust, pool) : undefined;
   }
 
+  /** Returns all readable pools, without their revoked credentials. */
   all(): Pool[] {
     return readablePools(this.#deps.registry.pools).map((pool) => withValidCredentials(this.#deps.trust, pool));
   }
 
-  /** Call every second while the hub can receive heartbeats. */
+  /** Records that the hub can receive heartbeats now. Call it every second while that is true. */
   watch(): void {
     const nowMs = this.#deps.clock.monotonic();
     if (nowMs - this.#watchedAtMs > OUTAGE_MS) this.#watchingSinceMs = nowMs;
     this.#watchedAtMs = nowMs;
   }
 
-  /** Whether the hub has watched for long enough to recognize a partition. */
+  /** Whether the hub has been receiving heartbeats for long enough to recognize a partition. */
   get isSettled(): boolean {
     return this.#watchedForMs() > Math.max(limits.freshMinMs, limits.freshIntervals * this.#deps.settings.heartbeatMs);
   }
 
-  /** The state of every pool, by name. Only active hosts with an agent count as silent. */
+  /**
+   * Returns, for each readable pool, its members, the silent ones, those that should expire now, and whether expiry is
+   * paused. Only active hosts with a pinned key, which means with an agent, can count as silent.
+   */
   survey(): Map<string, Expiry & { readonly members: readonly HostEntry[] }> {
     const { registry, clock, settings } = this.#deps;
     if (registry.pools.size === 0) return new Map();
@@ -97,7 +112,8 @@ export class Pools {
       const silentForMs = hasWitness(entry, monotonicMs)
         ? 0
         : Math.min(watchedForMs, monotonicMs - heardMs, nowMs - joinedAtMs);
-      // The stored time of such a host is old, and would hide that all hosts of the replica fell silent together.
+      // If another replica received the host's heartbeats, the stored time is old. Using it would hide that all hosts
+      // of that replica fell silent together.
       const lastSeenAtMs = witness === null && seenMonotonic !== null ? entry.lastSeenAt : nowMs - silentForMs;
       return { id, joinedAtMs, lastSeenAtMs: Math.max(lastSeenAtMs, joinedAtMs), silentForMs };
     };
@@ -106,7 +122,8 @@ export class Pools {
         const members = byPool.get(name) ?? [];
         const watched = members.filter(({ status, pinState }) => status === 'active' && pinState === 'pinned');
         const heartbeatMs = watched.reduce((most, { intervalMs }) => Math.max(most, intervalMs), settings.heartbeatMs);
-        // Without a rule, no rotation would stop for the services of these hosts, and nobody has accepted that.
+        // Without a `vanishedHosts` setting, no rotation would stop for the services of vanished hosts, and no operator
+        // has accepted that risk.
         const mayShrink = vanishedHosts !== undefined;
         const expiry = decideExpiry(watched.map(toHost), expireAfterMs ?? Infinity, heartbeatMs, mayShrink);
         if (expiry.isPaused) this.#partitionedAtMs.set(name, monotonicMs);
@@ -124,7 +141,11 @@ export class Pools {
     return nowMs - this.#watchedAtMs > OUTAGE_MS ? 0 : nowMs - this.#watchingSinceMs;
   }
 
-  /** Tells operators why a join was refused. Anyone can cause a refusal, so this stores nothing, and limits the log. */
+  /**
+   * Records and logs why a join was refused, for operators. Anyone can cause a refusal, so this writes nothing to the
+   * database, keeps only the last 10 causes of each pool, and logs each cause at most once a minute. Refusals for
+   * unknown pools are recorded under the empty name.
+   */
   recordRefusal(name: string, text: string, address: string): void {
     const { clock, log, registry } = this.#deps;
     const cause = text.slice(0, CAUSE_CHARACTERS);
@@ -148,12 +169,16 @@ export class Pools {
     });
   }
 
+  /** Returns the pool's recent refusals at this replica, one for each cause, newest first. */
   refusalsOf(pool: string): readonly Refusal[] {
     return this.#refusals.get(pool) ?? [];
   }
 }
 
-/** A restored database may have tokens and a rule that an operator has replaced since. */
+/**
+ * Returns the pool without the tokens and the JWT rule that the trust record lists as revoked. A restored database may
+ * contain credentials that an operator has replaced since the backup.
+ */
 export function withValidCredentials({ record }: Pick<TrustKeeper, 'record'>, pool: Pool): Pool {
   const isValid = (id: string) => record.operatorTokens.get(id) !== 'revoked';
   return {

@@ -1,6 +1,10 @@
 /**
- * A cached host. Each host is one flat object, and functions accept only the part they need. An ordinary heartbeat
- * stores no new object in it: in a large fleet, the garbage collector would have to move each one.
+ * Defines the in-memory entry that the registry (`registry.ts`) caches for each host. It combines the host's trust
+ * state from the database with what its heartbeats have shown. A host's *incarnation* is a counter whose increase
+ * invalidates its earlier credentials, and its *pinned key* is the public key that the hub has recorded for it.
+ *
+ * Each entry is one flat object, and functions accept only the part that they need. An ordinary heartbeat stores no new
+ * object in the entry, because in a large fleet the garbage collector would have to move each one.
  */
 
 import { type AuthMethodPolicy, type ClientCertificate, noPolicy } from '@rollcall/core/auth-methods';
@@ -20,18 +24,20 @@ import { type HostKeyRecord, historyOf, keysInState, type PinnedKey } from '../p
 import type { StoredTrust } from './stored-trust.ts';
 
 /**
- * Replaces `null` in the times that every heartbeat sets. V8 overwrites a field that only holds numbers, but allocates
- * each new value of a field that may be `null`.
+ * Stands for "never" in the times that every heartbeat sets, instead of `null`. V8 overwrites a field in place if it
+ * only ever contains numbers, but allocates each new value of a field that may be `null`.
  */
 export const NEVER: number = Number.NEGATIVE_INFINITY;
 
+/** Returns `null` for `NEVER` and `undefined`, and any other time unchanged. */
 export function nullIfNever(ms: number | undefined): number | null {
   return ms === undefined || ms === NEVER ? null : ms;
 }
 
 /**
- * The replica that gets a host's heartbeats, its `witness`, does not store each one. While it vouches for the host, this
- * is the earliest time at which the last one can have arrived.
+ * Returns the hub time of the host's last heartbeat, or `null` if there was none. `nowMs` is monotonic. If another
+ * replica (the `witness`) receives the heartbeats, it does not store each one. The result is then the earliest time at
+ * which the last heartbeat can have arrived.
  */
 export function lastSeenAt(
   { clock }: { readonly clock: { now(): number } },
@@ -47,7 +53,7 @@ export interface HostEntry extends HostTrust, HostLiveness, StoredLiveness, Host
 /** The host's trust state, reloaded from the database after every change. */
 export interface HostTrust {
   readonly id: string;
-  /** `unreadable`: the row is corrupt. */
+  /** The host's status, or `unreadable` if its row is corrupt. */
   status: HostStatus | 'unreadable';
   incarnation: number;
   formerIncarnationUntil: number | null;
@@ -57,7 +63,7 @@ export interface HostTrust {
   /** `null` if the host is in no pool, or that row is corrupt. */
   pool: string | null;
   inPoolSince: number;
-  /** The host began its life by joining its pool, at `inPoolSince`. */
+  /** Whether the host was first registered by joining its pool, at `inPoolSince`. */
   isBornInPool: boolean;
   /** The service identities that are assigned to the host. */
   identities: readonly string[];
@@ -67,14 +73,16 @@ export interface HostTrust {
   provenVersion: number | null;
   pinState: 'none' | 'pinned' | 'unreadable';
   pinFingerprint: string;
-  /** The key itself is not cached: see `readPinnedKey`. */
+  /** The algorithm of the pinned key. The key itself is not cached: see `readPinnedKey`. */
   pinSuite: HostKeySuite | null;
   pinSince: number;
   pinTrustSource: PinnedKey['trust_source'] | null;
   proofs: ProofHistory;
   /** All keys but the pinned one. Empty if a row is corrupt. */
   otherKeys: readonly HostKeyRecord[];
-  /** One for each secret that the host has or had, the master key first. */
+  /**
+   * The versions that the host should accept and send, for each secret that it has or had. The master key comes first.
+   */
   assignments: readonly AssignmentEntry[];
   /** The valid random tokens issued to this host. */
   hostTokens: readonly HostTokenEntry[];
@@ -82,7 +90,9 @@ export interface HostTrust {
   areHostTokensReadable: boolean;
   /** `false` if any key row is corrupt. The pinned key may still be intact. */
   areKeysReadable: boolean;
-  /** The row is marked active, but the trust record has a later ban or incarnation. */
+  /**
+   * Whether the row says `active` although the trust record has a later ban or incarnation. `status` is then `evicted`.
+   */
   isOutdated: boolean;
   /** Whether a token issued to this host was ever used in this incarnation. */
   wasSeenByToken: boolean;
@@ -94,35 +104,44 @@ export interface HostTrust {
 interface HostLiveness {
   /** `NEVER` before the first heartbeat. */
   lastSeenAt: number;
-  /** Monotonic; another replica may have received later heartbeats, so use `isHostFresh`. */
+  /**
+   * The monotonic time of the last known heartbeat. Another replica may have received later ones, so use `isHostFresh`
+   * to decide whether the host is online.
+   */
   seenMonotonic: number | null;
-  /** When a heartbeat that named the host was last refused. Its sender is unverified. */
+  /** When a heartbeat with this host's id was last refused; monotonic. Its sender is unverified. */
   refusedMonotonic: number | null;
   intervalMs: number;
   instances: InstanceState;
-  /** Instances that send a weaker credential than the host has used. */
+  /** The agent instances (runs of the agent) that send a weaker credential than the host has used before. */
   weakerInstances: InstanceState;
   /** When the host last used the strongest credential that it has proven; monotonic. */
   strongestSeenMonotonic: number | null;
   address: string | null;
   /** The trust bundle that the host reported; empty if none. */
   bundleId: string;
-  /** The host has a certificate that is not from the issuer in that bundle. */
+  /** Whether the host has a certificate that is not from the issuing authority in that bundle. */
   isReissuing: boolean;
   isReloading: boolean;
-  /** The servers that are not proven to have a current certificate; `undefined` if the host has not said. */
+  /**
+   * The host's servers that are not proven to have a current certificate; `undefined` if the host has not reported
+   * this.
+   */
   unprovenServers: HeartbeatBody['served'];
   /** The sequence number of the host's revocation list, if it asks for one. */
   revocations: number | undefined;
   agentVersion: string | null;
-  /** Why the agent did not follow a rollout. */
+  /** Why the agent did not install the release that a rollout offered. */
   upgrade: HeartbeatBody['upgrade'];
   authMethod: string | null;
   /** The verified record of the client certificate in the last heartbeat. */
   certificate: PeerCertificate | null;
-  /** Set once the host has presented a certificate of this incarnation. Its reports then need one. */
+  /**
+   * When the host's certificate expires. Set once the host has presented a certificate of this incarnation, after which
+   * its reports require one.
+   */
   certificateExpiresAt: number | null;
-  /** The agent says that the renewal of a certificate is overdue. */
+  /** Whether the agent reports that the renewal of a certificate is overdue. */
   reportsOverdue: boolean;
   version: number | null;
   skewMs: number | null;
@@ -244,13 +263,16 @@ export function createEntry(id: string): HostEntry {
   };
 }
 
-/** The assignment of the master key; `undefined` if there is none yet, or its row is corrupt. */
+/** Returns the host's assignment of the master key, or `undefined` if there is none yet or its row is corrupt. */
 export function masterOf({ assignments }: Pick<HostTrust, 'assignments'>): AssignmentEntry['wanted'] {
   const [first] = assignments;
   return first?.secret === MASTER ? first.wanted : undefined;
 }
 
-/** A host with a corrupt or outdated row counts as active, so that it blocks rotations instead of being skipped. */
+/**
+ * Returns the status that decisions should use. A host with a corrupt or outdated row counts as active, so that it
+ * blocks rotations instead of being skipped.
+ */
 export function statusOf({ status, isOutdated }: Pick<HostTrust, 'status' | 'isOutdated'>): HostStatus {
   return status === 'unreadable' || isOutdated ? 'active' : status;
 }
@@ -267,6 +289,10 @@ export function isUnreadable(entry: HostTrust): boolean {
   return status === 'unreadable' || !areKeysReadable || !areAssigned || !areHostTokensReadable;
 }
 
+/**
+ * Updates the entry's trust state from the host's stored rows. If the incarnation has changed, also discards what
+ * heartbeats of the former incarnation have shown.
+ */
 export function applyTrust(entry: HostEntry, stored: StoredTrust): void {
   const { host, keys, intactPin, assignments, hostTokens, authMethods } = stored;
   const [pin] = keys === 'unreadable' ? [intactPin] : keysInState(keys, 'pinned');
@@ -303,7 +329,7 @@ function applyMember(entry: HostEntry, { member }: StoredTrust): void {
   entry.isBornInPool = isMember && member.joined_by !== null;
 }
 
-/** Observations of a previous incarnation do not apply to the new one. */
+/** Discards the observations of the former incarnation, which do not apply to the new one. */
 function forgetFormerIncarnation(entry: HostEntry): void {
   entry.version = null;
   entry.inventory = null;
@@ -334,6 +360,6 @@ interface HostAlerts {
   weakerCredentialSeenAt: number | null;
   cloneAlertedAt: number | null;
   tokenReuseAlertedAt: number | null;
-  /** What this replica has refused in the host's name: one item for each reason, newest first. */
+  /** The requests in this host's name that this replica has refused: one item for each reason, newest first. */
   refusals: readonly (Omit<RefusedRequest, 'at'> & { readonly atMs: number })[];
 }

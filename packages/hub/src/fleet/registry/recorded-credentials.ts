@@ -1,4 +1,9 @@
-/** Moves host keys, random host tokens and auth method rules between the database and the trust record. */
+/**
+ * Reconciles host keys, random host tokens and auth method rules between the database and the trust record. The trust
+ * record is a file outside the database that lists revocations, so that restoring an old database cannot undo them.
+ * This file reads the credentials to record, applies the record on top of rows that may be outdated, and lists the
+ * writes that repair a restored database.
+ */
 import { type AuthMethodPolicy, authMethods, noPolicy } from '@rollcall/core/auth-methods';
 import { decodeBase64url, encodeBase64url, encodeHex } from '@rollcall/core/bytes';
 import { type CredentialsSeen, findNewerPin, restorePolicy, type TrustRecord } from '@rollcall/core/pins';
@@ -31,7 +36,10 @@ import {
 } from '../pins/host-keys.ts';
 import { readStoredTrust, type StoredTrust } from './stored-trust.ts';
 
-/** `scopes`: host ids, or `FLEET`. Skips damaged rows, so that the record keeps what it has. */
+/**
+ * Returns the rotated pinned keys, the digests of the live host tokens, and the auth method rules of `scopes`, for the
+ * trust record. A scope is a host id or `FLEET`. Skips damaged keys and tokens, so that the record keeps what it has.
+ */
 export async function readCredentials(db: Db, vault: Vault, scopes: readonly string[]): Promise<CredentialsSeen> {
   const pins = new Map<string, { incarnation: number; generation: number; sinceMs: number; key: string }>();
   const hostTokens = new Map<string, string[]>();
@@ -57,7 +65,7 @@ export async function readCredentials(db: Db, vault: Vault, scopes: readonly str
   return { pins, hostTokens, policies };
 }
 
-/** The rows of a host with the changes that only the record has. */
+/** Returns the host's stored rows, with the newer key, revoked tokens and rules from the trust record applied. */
 export function withRecord(record: TrustRecord, id: string, stored: StoredTrust): StoredTrust {
   const { keys, intactPin, hostTokens } = stored;
   if (!record.pins.has(id) && !record.policies.has(id) && hostTokens.length === 0) return stored;
@@ -74,7 +82,10 @@ export function withRecord(record: TrustRecord, id: string, stored: StoredTrust)
   };
 }
 
-/** Returns `stored` itself, unless the host has replaced that key. */
+/**
+ * Returns the newer key from the trust record if the host has replaced `stored`, and otherwise the same `stored`
+ * object.
+ */
 export function newestPin(record: TrustRecord, stored: PinnedKey): PinnedKey {
   const history = historyOf(stored);
   const newer = findNewerPin(record, stored.host, history);
@@ -89,7 +100,10 @@ export function newestPin(record: TrustRecord, stored: PinnedKey): PinnedKey {
   };
 }
 
-/** The record applies only until the restore is accepted, because operators may then allow an auth method again. */
+/**
+ * Returns the auth method rules to enforce. The rules in the trust record apply only while a restore waits for
+ * confirmation, because operators may allow an auth method again afterward.
+ */
 export function newestPolicy(record: TrustRecord, scope: string, stored: AuthMethodPolicy): AuthMethodPolicy {
   return record.isBehind ? restorePolicy(record, scope, stored) : stored;
 }
@@ -99,7 +113,7 @@ interface Repair {
   readonly write: (tx: Tx) => Promise<unknown>;
 }
 
-/** Lists the changes that only the record has, each with the write that repeats it. */
+/** Returns the changes that the trust record has and the database lacks, each with a function that writes it again. */
 export async function findRepairs(tx: Db, vault: Vault, record: TrustRecord): Promise<Repair[]> {
   const repairs = ruleRepairs(vault, record, FLEET, await findAuthMethodPolicy(tx, vault, FLEET));
   for await (const { hosts } of readStoredTrust(tx, vault)) {

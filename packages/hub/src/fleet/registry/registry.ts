@@ -1,7 +1,10 @@
 /**
- * Caches all hosts, so that heartbeats need no database query. Trust state is reloaded after every change. Liveness is
- * updated in memory and written to the database in batches. A hub with a large fleet serves hosts while it still
- * loads them (docs/design/replicas.md#startup).
+ * The hub's in-memory cache of the registry, which is the set of hosts that have been added and not removed. It lets
+ * the hub answer heartbeats without a database query.
+ *
+ * The table `changes` numbers every change to a host's trust state, and the cache catches up by rereading the hosts
+ * that have changed. Liveness is updated in memory, and written to the database in batches. A hub with a large fleet
+ * already serves hosts while it is still loading them (docs/design/replicas.md#startup).
  */
 
 import { type AuthMethodPolicy, noPolicy } from '@rollcall/core/auth-methods';
@@ -31,8 +34,9 @@ import { readStoredTrust, type StoredTrust } from './stored-trust.ts';
 export { createEntry, type HostEntry, isUnreadable, masterOf, statusOf } from './host-entry.ts';
 
 export interface Registry extends Omit<HostLoader, 'admit'> {
+  /** Returns the cached host, or `undefined` if it is not registered or, until `isLoaded`, not loaded yet. */
   get(id: string): HostEntry | undefined;
-  /** All hosts, sorted by id. Throws `unavailable` until `isLoaded`, so that no decision overlooks a host. */
+  /** Returns all hosts, sorted by id. Throws `unavailable` until `isLoaded`, so that no decision overlooks a host. */
   entries(): readonly HostEntry[];
   /** Like `entries`, but only the hosts that are loaded so far. */
   cached(): readonly HostEntry[];
@@ -42,26 +46,35 @@ export interface Registry extends Omit<HostLoader, 'admit'> {
    * writes, because the cache keeps what it read even after a rollback.
    */
   visitAll(db: Db, visit: (entry: HostEntry) => void): Promise<void>;
-  /** Set by `narrowRegistry`, so that queries can leave out the other hosts too. */
+  /**
+   * The hosts to which `narrowRegistry` has restricted this view, so that queries can leave out the other hosts too.
+   */
   readonly only?: readonly string[];
   readonly size: number;
   /** Finds the host of a random token, even if the token is no longer valid. */
   findByHostToken(digest: string): HostEntry | undefined;
   readonly readPinnedKey: ReadPinnedKey;
-  /** Some host that had a pinned key when it was last read, or a blank entry. */
+  /**
+   * Returns an arbitrary host that had a pinned key when it was last read, or a blank entry. Callers read its key as a
+   * decoy, so that a request for a host without a key takes the same time.
+   */
   anyPinned(): HostEntry;
   /** The auth method rules that apply unless a host has an override. */
   readonly fleetAuthMethods: AuthMethodPolicy;
-  /** As stored. To admit hosts, use `Pools`, which also applies the trust record. */
+  /** The pools as stored in the database. To admit hosts, use `Pools`, which also removes revoked credentials. */
   readonly pools: ReadonlyMap<string, Readable<Pool>>;
-  /** Calls `drop` for each host that is no longer registered, so that caches do not grow with turnover. */
+  /**
+   * Registers `drop` to be called for each host that leaves the registry, so that other caches can discard its data.
+   */
   onDeparted(drop: (id: string) => void): void;
   /**
    * Reads one host from the database. Returns `undefined` if it is not in the registry. Changes nothing if the database
    * does not answer.
    */
   reload(id: string): Promise<HostEntry | undefined>;
+  /** Rereads all hosts (during startup, those loaded so far), the fleet's auth method rules and the pools. */
   reloadAll(): Promise<void>;
+  /** Rereads the fleet's auth method rules and the pools. */
   reloadFleetPolicy(): Promise<void>;
   /**
    * Monotonic time of the last sync with the database. The cache may accept requests for `limits.cachedAcceptanceMs`
@@ -70,15 +83,19 @@ export interface Registry extends Omit<HostLoader, 'admit'> {
   readonly asNewAtMs: number;
   /** Reads the changes since the last call from the database. */
   catchUp(): Promise<void>;
-  /** Like `catchUp`. Call it before the transaction writes. */
+  /** Like `catchUp`, but inside a transaction. Call it before the transaction writes. */
   catchUpIn(tx: Db): Promise<void>;
   /**
-   * Tells the next sync that these changes wrote only assignments, so that it skips the other tables. Call it after the
-   * commit, because a rollback frees the versions for other changes.
+   * Tells the next sync that these changes wrote only assignments, so that it skips the other tables. Call it only
+   * after the commit, because after a rollback other changes reuse the same change numbers.
    */
   recordOnlyAssignments(span: ChangeSpan): void;
 }
 
+/**
+ * Creates the cache, and makes each write transaction on `db` catch up first. Hosts may still be loading when it
+ * returns: see `isLoaded`. `onRead` is called each time that a host's entry is updated from the database.
+ */
 export async function createRegistry(deps: {
   db: Db;
   vault: Vault;
@@ -87,11 +104,12 @@ export async function createRegistry(deps: {
   onRead?: (entry: HostEntry) => void;
 }): Promise<Registry> {
   const { db, vault, clock, trust } = deps;
-  const held = new Map<string, HostEntry>();
-  /** `undefined` after a host was added or removed. */
+  const cache = new Map<string, HostEntry>();
+  /** The entries sorted by id; `undefined` after a host was added or removed. */
   let sorted: readonly HostEntry[] | undefined;
-  /** All changes up to this version are in memory. For some hosts, later ones are too: see `readSince`. */
+  /** All changes up to this number are in memory. For some hosts, later ones are too: see `readSince`. */
   let readUpTo = 0;
+  /** For hosts that were reloaded individually, the number of the last change at that time. */
   const readSince = new Map<string, number>();
   let onlyAssignments: ChangeSpan | undefined;
   let asNewAtMs = Number.NEGATIVE_INFINITY;
@@ -102,11 +120,12 @@ export async function createRegistry(deps: {
   const drops: ((id: string) => void)[] = [];
   let lastPinned = createEntry('');
 
-  const project = (id: string, stored: StoredTrust): HostEntry => {
-    let entry = held.get(id);
+  /** Creates or updates the host's entry from its stored rows and the trust record, and returns the entry. */
+  const updateEntry = (id: string, stored: StoredTrust): HostEntry => {
+    let entry = cache.get(id);
     if (entry === undefined) {
       entry = createEntry(id);
-      held.set(id, entry);
+      cache.set(id, entry);
       sorted = undefined;
     }
     applyTrust(entry, withRecord(trust.record, id, stored));
@@ -121,17 +140,17 @@ export async function createRegistry(deps: {
   };
 
   const forget = (id: string): void => {
-    if (held.has(id)) for (const drop of drops) drop(id);
-    if (held.delete(id)) sorted = undefined;
+    if (cache.has(id)) for (const drop of drops) drop(id);
+    if (cache.delete(id)) sorted = undefined;
     hostTokens.drop(id);
   };
 
-  const loader = await createHostLoader({ db, vault, trust, cache: held, project });
+  const loader = await createHostLoader({ db, vault, trust, cache, project: updateEntry });
 
-  /** Reads these hosts, or all. Forgets those that are no longer registered. */
+  /** Reads these hosts, or all hosts, and drops those that are no longer registered from the cache. */
   const readHosts = async (tx: Db, ids?: readonly string[]): Promise<void> => {
     if (ids?.length !== 0) await trust.readLiftedBans(tx);
-    const missing = new Set(ids ?? held.keys());
+    const missing = new Set(ids ?? cache.keys());
     for await (const page of readStoredTrust(tx, vault, ids)) {
       await loader.admit(tx, page);
       for (const [id] of page.hosts) missing.delete(id);
@@ -156,7 +175,7 @@ export async function createRegistry(deps: {
 
   const readAll = async (tx: Db): Promise<void> => {
     const version = await readLastChange(tx);
-    await readHosts(tx, loader.isLoaded ? undefined : [...held.keys()]);
+    await readHosts(tx, loader.isLoaded ? undefined : [...cache.keys()]);
     await readFleetPolicy(tx);
     // The number decreases if the database has lost changes.
     readUpTo = version;
@@ -168,19 +187,20 @@ export async function createRegistry(deps: {
     const version = await readLastChange(tx);
     await readHosts(tx, [id]);
     readSince.set(id, version);
-    return held.get(id);
+    return cache.get(id);
   };
 
   const readChanges = async (tx: Db): Promise<void> => {
     const changes = await listChanges(tx, readUpTo);
     const unread = changes.filter(({ host, version }) => host !== EVERY_HOST && (readSince.get(host) ?? 0) < version);
     if (changes.some(({ host }) => host === EVERY_HOST)) await readFleetPolicy(tx);
-    // The table has only the last change of each host, which would hide an unread one from before the span.
+    // Use the shortcut only if the span directly follows what has been read. `changes` contains only the last change of
+    // each host, so a change in the span could otherwise hide an unread earlier one.
     const assignedUpTo = onlyAssignments?.after === readUpTo ? onlyAssignments.last : 0;
     const assigned: HostEntry[] = [];
     const others: string[] = [];
     for (const { host, version } of unread) {
-      const entry = held.get(host);
+      const entry = cache.get(host);
       if (entry !== undefined && version <= assignedUpTo) assigned.push(entry);
       else others.push(host);
     }
@@ -191,7 +211,7 @@ export async function createRegistry(deps: {
   };
 
   const registry: Registry = {
-    get: (id) => held.get(id),
+    get: (id) => cache.get(id),
     get isLoaded() {
       return loader.isLoaded;
     },
@@ -204,7 +224,7 @@ export async function createRegistry(deps: {
       return registry.cached();
     },
     cached: () => {
-      sorted ??= [...held.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
+      sorted ??= [...cache.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
       return sorted;
     },
     visitAll: async (from, visit) => {
@@ -212,7 +232,7 @@ export async function createRegistry(deps: {
       await inSlices(clock, registry.entries(), visit);
     },
     get size() {
-      return held.size;
+      return cache.size;
     },
     findByHostToken: (digest) => hostTokens.find(digest),
     readPinnedKey: createPinnedKeyReader(db, trust),

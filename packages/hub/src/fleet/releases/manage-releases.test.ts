@@ -72,7 +72,7 @@ it.each([
   ['repeat a piece', [0], limits.answerTimeoutMs],
   ['finish and start again', [limits.releasePieceBytes, 0], limits.answerTimeoutMs],
   ['retake an expired slot', [0], limits.answerTimeoutMs + 1],
-])('takes a slot from hosts that %s for a whole turn', async (_what, offsets, pauseMs) => {
+])('takes the download slot from hosts that %s for a whole time slice', async (_what, offsets, pauseMs) => {
   const { hub, upload, start, download, offer } = await setUp();
   await upload(0, packed);
   await start();

@@ -1,4 +1,8 @@
-/** Adds and removes releases, starts and stops their rollout, and serves them to hosts. */
+/**
+ * The operations behind `rollcall release`. A release is a signed agent executable for one version and platform, which
+ * the hub stores in pieces. A *rollout* asks all or some hosts to upgrade to one version: the hub offers it in
+ * heartbeat responses, and agents then download it piece by piece. At most one rollout runs at a time.
+ */
 
 import { encodeBase64url, encodeHex } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
@@ -22,7 +26,11 @@ import {
 } from './release-rows.ts';
 import { rolloutRecord } from './rollout.ts';
 
-/** Pieces must arrive in order, at any replica. Returns whether the release is complete. */
+/**
+ * Stores one piece of an upload, and returns whether the release is now complete. Pieces must arrive in order, but can
+ * go to any replica. The last piece triggers a check of the digest. Throws `release_invalid` if the piece does not
+ * belong to the running upload, or if the data is incomplete or wrong.
+ */
 export async function uploadRelease(hub: Basics, piece: ReleasePiece, actor: Actor): Promise<boolean> {
   const manifest = parseManifest(piece.manifest);
   const { version, platform, sha256 } = manifest;
@@ -39,6 +47,10 @@ export async function uploadRelease(hub: Basics, piece: ReleasePiece, actor: Act
   return true;
 }
 
+/**
+ * Deletes a version for all platforms, stops its rollout if one is running, and returns the deleted releases. Throws
+ * `release_unknown` if the hub has no such version.
+ */
 export async function removeRelease(hub: Using<'releases'>, version: string, actor: Actor): Promise<ReleaseName[]> {
   const files = await findRelease(hub, version);
   if ((await readRollout(hub))?.version === version) await stopRollout(hub, actor);
@@ -46,6 +58,10 @@ export async function removeRelease(hub: Using<'releases'>, version: string, act
   return files;
 }
 
+/**
+ * Starts a rollout to `hosts`, or to all hosts if that is `null`, and replaces any running rollout. Throws
+ * `release_unknown` or `host_unknown`.
+ */
 export async function startRollout(
   hub: Using<'releases'>,
   { version, hosts }: RolloutBody,
@@ -62,7 +78,7 @@ export async function startRollout(
   return { version, hosts };
 }
 
-/** Returns the rollout that was running. */
+/** Stops the running rollout and returns it, or returns `null` if there was none. */
 export async function stopRollout(hub: Using<'releases'>, actor: Actor): Promise<RolloutBody | null> {
   const stopped = await readRollout(hub);
   if (stopped === null) return null;
@@ -73,6 +89,7 @@ export async function stopRollout(hub: Using<'releases'>, actor: Actor): Promise
   return stopped;
 }
 
+/** Returns the running rollout, the stored releases, and each host's agent version and problem with this rollout. */
 export async function showReleases(hub: Using<'releases'>): Promise<ReleaseStatus> {
   const shown = await readRollout(hub);
   const { rollout } = hub.releases;
@@ -84,7 +101,11 @@ export async function showReleases(hub: Using<'releases'>): Promise<ReleaseStatu
   return { rollout: shown, releases: await listReleases(hub.db), hosts };
 }
 
-/** Serves only the version that this host is asked to run, so stopping a rollout also stops its downloads. */
+/**
+ * Returns the piece of a release that starts at `offset`. Throws `release_unknown` unless the running rollout asks this
+ * host to run this version, so stopping a rollout also stops its downloads. Throws a rate limit error if all download
+ * slots are in use.
+ */
 export async function downloadRelease(
   hub: Using<'releases'>,
   host: string,
@@ -117,6 +138,7 @@ async function findRelease({ db }: Basics, version: string): Promise<ReleaseName
   return files;
 }
 
+/** Runs `write` and appends the audit record in one transaction. */
 function commit(
   hub: Basics,
   entry: Omit<AuditEntry, 'at' | 'outcome'>,
@@ -128,6 +150,10 @@ function commit(
   });
 }
 
+/**
+ * Returns the JSON text of the `upgrade` field for a heartbeat response, or an empty string if there is nothing to
+ * offer. Offers nothing while the trust record has a problem, or to an agent instance that the hub does not track.
+ */
 export function offerUpgrade(
   { releases, trust }: Using<'releases'>,
   { sender, body, time, isFollowed }: RecordedHeartbeat,

@@ -1,4 +1,8 @@
-/** The agent version that the operator wants, and the progress of hosts toward it. */
+/**
+ * Caches the running rollout, which is an operator's request that all or some hosts upgrade their agent to one version.
+ * It also limits concurrent downloads: a host needs one of this replica's download slots, and loses it when the host
+ * finishes, makes no request for 10 seconds, or has to yield to another host.
+ */
 
 import { limits } from '@rollcall/core/limits';
 import type { Log } from '@rollcall/core/ports';
@@ -6,22 +10,24 @@ import type { RolloutBody, UpgradeOffer } from '@rollcall/protocol';
 import { type HubRecord, hubRecord } from '../../database/records.ts';
 import { awaitOrUnreadable, type Tables } from '../../database/trust-row.ts';
 
-/** Hosts that download at the same time. */
+/** How many hosts may download from one replica at the same time. */
 export const RELEASE_DOWNLOADS = 16;
-/** After this time, a downloading host yields its slot to a host that has had fewer turns. */
+/** The length of a time slice. A downloading host yields its slot to a host that has used fewer full time slices. */
 export const RELEASE_TURN_MS = 120_000;
 
 export interface Releases {
+  /** The running rollout; `undefined` if there is none, or its row is corrupt. */
   readonly rollout: Rollout | undefined;
-  /** Reads the rollout, which any replica can start or stop. */
+  /** Reads the rollout from the database again, because any replica can start or stop it. */
   reload(): Promise<void>;
 }
 
-/** An agent tries each `id` once, so a new one makes hosts retry. */
+/** A rollout with its random id. An agent tries each id only once, so starting a rollout again makes hosts retry. */
 type StoredRollout = RolloutBody & { readonly id: string };
 
 export const rolloutRecord: HubRecord<StoredRollout> = hubRecord('rollout');
 
+/** Returns the cache, with the stored rollout loaded. */
 export async function createReleases({ db, vault, log }: Tables & { readonly log: Log }): Promise<Releases> {
   let known: string | undefined;
   const releases = {
@@ -60,17 +66,24 @@ class Rollout {
     this.#hosts = stored.hosts === null ? undefined : new Set(stored.hosts);
   }
 
+  /** Returns whether the rollout applies to this host. */
   includes(host: string): boolean {
     return this.#hosts?.has(host) ?? true;
   }
 
+  /**
+   * Returns the upgrade to offer, or `undefined` if the host already runs this version, is not included, or could not
+   * get a download slot now.
+   */
   offer(host: string, runningVersion: string, nowMs: number): UpgradeOffer | undefined {
     const { id, version } = this.stored;
     const isDue = runningVersion !== version && this.includes(host) && this.#hasRoom(host, nowMs);
     return isDue ? { rollout: id, version } : undefined;
   }
 
-  /** Takes or renews a download slot. Returns false if all are in use. */
+  /**
+   * Takes or renews a download slot, if necessary from a host that has to yield. Returns `false` if none is available.
+   */
   takeSlot(host: string, nowMs: number): boolean {
     if (!this.#hasRoom(host, nowMs)) return false;
     const { lastMs, heldMs } = this.#downloads.get(host) ?? { lastMs: nowMs, heldMs: 0 };
@@ -86,6 +99,7 @@ class Rollout {
     this.#slots.delete(host);
   }
 
+  /** Frees the slots of silent hosts, and returns whether this host could get a slot now. */
   #hasRoom(host: string, nowMs: number): boolean {
     for (const [other, { lastMs }] of this.#slots) {
       if (nowMs - lastMs > limits.answerTimeoutMs) this.#slots.delete(other);
@@ -97,11 +111,14 @@ class Rollout {
     return this.#slots.has(host) || this.#slots.size < RELEASE_DOWNLOADS;
   }
 
-  /** A slow or hostile host must not keep others waiting. The host that yields resumes its download later. */
+  /**
+   * Returns a host that must give its slot to `host`, because it has used more time slices. This stops a slow or
+   * hostile host from keeping others waiting. The host that yields resumes its download later.
+   */
   #findYielding(host: string): string | undefined {
-    const turnsOf = (id: string) => Math.floor((this.#downloads.get(id)?.heldMs ?? 0) / RELEASE_TURN_MS);
-    const turns = turnsOf(host);
-    for (const other of this.#slots.keys()) if (turnsOf(other) > turns) return other;
+    const slicesOf = (id: string) => Math.floor((this.#downloads.get(id)?.heldMs ?? 0) / RELEASE_TURN_MS);
+    const slices = slicesOf(host);
+    for (const other of this.#slots.keys()) if (slicesOf(other) > slices) return other;
     return undefined;
   }
 }

@@ -100,7 +100,7 @@ it('postpones frequent fleet-wide changes, but not the change of one host', asyn
   expect(wakeups.hasBacklog).toBe(true);
 });
 
-it('hurries the rotation only for a few changed reports after a wake-up', async () => {
+it('triggers the rotation job early only for a few changed reports after a wake-up', async () => {
   const { clock, wakeups, host, nudgeRotation } = setUp();
   const report = async (headers = {}) => {
     for (let count = 0; count < 10; count += 1) {

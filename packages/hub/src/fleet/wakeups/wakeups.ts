@@ -1,6 +1,10 @@
 /**
- * Asks hosts for a heartbeat when this replica has something for them (docs/design/wakeups.md). Nothing depends on a
- * wake-up: a host that misses one gets the same response at its next interval.
+ * Sends wake-ups (docs/design/wakeups.md). A wake-up is a message on an agent's idle connection that asks it to send a
+ * heartbeat immediately, because this replica has something new for it. Wake-ups only reduce delay: a host that misses
+ * one gets the same response at its next regular heartbeat.
+ *
+ * `wake` queues a host, and a job calls `send`, which wakes queued hosts while few enough wake-ups are unanswered. When
+ * the woken hosts have sent their reports, `send` also triggers the rotation job.
  */
 import type { IncomingHttpHeaders } from 'node:http';
 import { limits } from '@rollcall/core/limits';
@@ -8,15 +12,23 @@ import { WAKE_HEADER, WAKEUP } from '@rollcall/protocol';
 import { type HostEntry, NEVER } from '../registry/host-entry.ts';
 import { newKeyDueMs } from '../registry/key-age.ts';
 
-/** Hosts that were woken and have not responded. The others wait, so a busy replica wakes more slowly. */
+/**
+ * The maximum number of unanswered wake-ups. Other hosts wait in the queue, so a busy replica wakes hosts more slowly.
+ */
 export const WAKE_WINDOW = 256;
-/** After this time, a silent host no longer takes up room in the window. */
+/** After this time, an unanswered wake-up no longer counts toward `WAKE_WINDOW`. */
 export const WAKE_RESPONSE_MS = 1_000;
-/** Wake-ups for fleet-wide changes, which can be frequent, as when ephemeral hosts leave. */
+/** The rate limit for wake-ups after fleet-wide changes, which can be frequent, as when ephemeral hosts leave. */
 export const FLEET_WAKEUPS = { perSecond: 500, burst: 15_000 } as const;
-/** After a wake-up, a host reports that it has applied, reloaded and probed. Only these reports hurry a rotation. */
+/**
+ * After a wake-up, a host reports that it has applied the change, reloaded programs and probed them. Only this many
+ * reports, within this time, trigger the rotation job early.
+ */
 const FOLLOW_UP = { reports: 4, withinMs: 5_000 } as const;
-/** Only the last report of a batch allows a step, so the rotation job waits for a pause in them. The pause grows with the fleet. */
+/**
+ * How long to wait for further reports before triggering the rotation job, because only the last report of a batch lets
+ * a rotation advance. The wait grows with the number of connected hosts.
+ */
 const QUIET = { minMs: 5, hostsPerMs: 200 } as const;
 
 /** The part of a socket that wake-ups need. */
@@ -27,7 +39,7 @@ export interface WakeSocket {
   off(event: 'close', listener: () => void): unknown;
 }
 
-/** Chooses the hosts that a change concerns. */
+/** Selects the connected hosts that a change affects. */
 export type SelectHosts = (connected: readonly HostEntry[]) => readonly HostEntry[];
 
 interface Connection {
@@ -36,9 +48,10 @@ interface Connection {
   readonly forget: () => void;
   /** The last result of `instructionsOf`. */
   instructions: string;
-  /** A wake-up is queued or sent, and no heartbeat has arrived since. */
+  /** Whether a wake-up is queued or sent, and no heartbeat has arrived since. */
   isWoken: boolean;
   wokenAtMs: number;
+  /** How many more reports of this host count as follow-ups to its last wake-up. */
   followUps: number;
 }
 
@@ -48,52 +61,59 @@ interface Deps {
   readonly nudgeRotation: () => void;
 }
 
+/** Tracks the connections of agents that accept wake-ups, and wakes those agents at a limited rate. */
 export class Wakeups {
   readonly #deps: Deps;
   readonly #connections = new Map<string, Connection>();
   readonly #queued = new Set<Connection>();
-  /** Oldest first. */
+  /** The connections whose wake-up was sent and is unanswered, oldest first. */
   readonly #awaited = new Set<Connection>();
   readonly #watched: { readonly read: () => unknown; readonly select: SelectHosts; seen: unknown }[] = [];
+  /** The earliest time at which the rate limit allows the next fleet-wide change to wake hosts. */
   #fleetFreeAtMs = NEVER;
   #nudgeAtMs: number | undefined;
-  /** Called when `send` has work before the time that it returned. */
+  /** Called when `send` should run earlier than the delay that it last returned. */
   onDue: () => void = () => undefined;
 
   constructor(deps: Deps) {
     this.#deps = deps;
   }
 
-  /** Whether hosts wait for room in the window. */
+  /** Whether any wake-ups are queued and not yet sent. */
   get hasBacklog(): boolean {
     return this.#queued.size > 0;
   }
 
-  /** The hosts whose wake-up is queued or unanswered. */
+  /** The number of hosts whose wake-up is queued or unanswered. */
   get pending(): number {
     return this.#queued.size + this.#awaited.size;
   }
 
+  /** Returns whether the host has an open connection to this replica on which it accepts wake-ups. */
   isConnected(host: string): boolean {
     return this.#connections.has(host);
   }
 
   /**
-   * Call after recording a heartbeat and before building its response, so that no change falls between the two. Only
-   * for the instance that the hub follows, or a weaker credential could divert the wake-ups of a host.
+   * Marks the host's wake-up as answered, and remembers this connection if the agent asks for wake-ups. Call it after
+   * recording a heartbeat and before building its response, so that no change falls between the two. Call it only for
+   * the agent instance that the hub tracks, or a caller with a weaker credential could divert the host's wake-ups.
    */
   noteHeartbeat(entry: HostEntry, { headers, socket }: { headers: IncomingHttpHeaders; socket: WakeSocket }): void {
     const known = this.#connections.get(entry.id);
     const isWanted = headers[WAKE_HEADER] === '1' && socket.writable;
     if (known?.isWoken === true) this.#release(known);
-    // An unchanged report has no body.
+    // A heartbeat whose report is unchanged has no body, and does not count as a follow-up.
     else if (known !== undefined && known.followUps > 0 && headers['content-length'] !== '0') this.#followUp(known);
     if (isWanted && known?.socket === socket && known.entry === entry) return;
     known?.forget();
     if (isWanted) this.#connect(entry, socket);
   }
 
-  /** Call when the registry has read a host. Every replica does, whichever one made the change. */
+  /**
+   * Wakes the host if its instructions have changed. Call it whenever the registry has read a host, which happens on
+   * every replica, regardless of which one made the change.
+   */
   recordChange(entry: HostEntry): void {
     const connection = this.#connections.get(entry.id);
     if (connection === undefined) return;
@@ -102,7 +122,10 @@ export class Wakeups {
     if (connection.instructions !== before) this.wake(entry.id);
   }
 
-  /** Does nothing unless the host is connected to this replica. */
+  /**
+   * Queues a wake-up. Does nothing unless the host is active, is connected to this replica, and has not been woken
+   * since its last heartbeat.
+   */
   wake(host: string): void {
     const connection = this.#connections.get(host);
     if (connection === undefined || connection.isWoken || connection.entry.status !== 'active') return;
@@ -111,12 +134,17 @@ export class Wakeups {
     if (this.#queued.size === 1) this.onDue();
   }
 
-  /** Wakes hosts when the result of `read` changes. `read` runs after every round of every job, so keep it cheap. */
+  /**
+   * Makes `check` wake the hosts that `select` returns (by default, all) when the result of `read` changes. `read` runs
+   * after every round of every job, so keep it cheap.
+   */
   watch(read: () => unknown, select: SelectHosts = (connected) => connected): void {
     this.#watched.push({ read, select, seen: read() });
   }
 
-  /** Compares what is watched. A change beyond the rate stays due. */
+  /**
+   * Wakes hosts for each watched value that has changed. A change that exceeds the rate limit waits for a later call.
+   */
   check(): void {
     const nowMs = this.#deps.clock.monotonic();
     const msPerHost = 1_000 / FLEET_WAKEUPS.perSecond;
@@ -131,10 +159,13 @@ export class Wakeups {
     }
   }
 
-  /** One round of the job. Returns the delay before the next. */
+  /**
+   * Sends queued wake-ups, and triggers the rotation job if that is due. Returns the delay until the next call, in
+   * milliseconds.
+   */
   async send(): Promise<number> {
     const { clock, secrets, nudgeRotation } = this.#deps;
-    // A replica can read an assignment before its versions, and would then have no delivery for the host.
+    // A replica can read an assignment before the secret versions in it, and would then have nothing to deliver.
     if (this.hasBacklog) await secrets.catchUp();
     const nowMs = clock.monotonic();
     this.#fillWindow(nowMs);
@@ -191,7 +222,10 @@ export class Wakeups {
   }
 }
 
-/** What a host's own rows add to its responses. Leaves out proofs, because the host causes those changes itself. */
+/**
+ * Returns a string that changes when the host's own rows change its heartbeat responses. It leaves out the counters of
+ * key proofs, because the host causes those changes itself.
+ */
 function instructionsOf(entry: HostEntry): string {
   const { status, assignments, identities, pinState } = entry;
   const revisions = assignments.map(({ wanted }) => `${wanted?.epoch}.${wanted?.revision}`);
