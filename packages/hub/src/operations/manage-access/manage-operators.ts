@@ -1,6 +1,7 @@
 /**
- * Adds and removes operators who connect over TCP, and rotates their tokens. A token is shown once; the hub stores only
- * its keyed digest.
+ * Adds, changes and removes the operators who connect to the hub over TCP, and rotates their tokens. An operator has a
+ * role, and optionally a scope that limits them to certain pools and secrets. A token is shown once, and the hub stores
+ * only its keyed digest.
  */
 
 import { RollcallError } from '@rollcall/core/errors';
@@ -36,6 +37,7 @@ import type { Basics, Caches } from '../../hub.ts';
 import { listAllVerifiers } from '../../secrets/probes/verifiers.ts';
 import { commitChange } from '../../transactions/refresh.ts';
 
+/** Registers the routes that list, add and remove operators, and rotate their tokens. */
 export function registerOperatorRoutes(on: OperatorRegister, hub: Caches): void {
   on(routes.listOperators, async () => ({ operators: (await listOperators(hub.db, hub.vault)).map(toOperatorRow) }));
   on(routes.addOperator, async ({ body, actor }) => addOperator(hub, body.name, body.role, actor, body.scope));
@@ -47,6 +49,7 @@ export function registerOperatorRoutes(on: OperatorRegister, hub: Caches): void 
   });
 }
 
+/** Runs `insertOperator` in its own transaction. */
 export async function addOperator(
   hub: Caches,
   name: string,
@@ -57,6 +60,10 @@ export async function addOperator(
   return commitChange(hub, (tx) => insertOperator(hub, tx, name, role, actor, limit));
 }
 
+/**
+ * Adds an operator, and returns their token. Throws `operator_exists`, `usage` if an admin is given a `limit`, or an
+ * error if the limit lists an unknown pool or secret.
+ */
 export async function insertOperator(
   hub: Basics,
   tx: Tx,
@@ -71,8 +78,12 @@ export async function insertOperator(
 }
 
 /**
- * Set `revokesToken` if the operator loses access. The trust record knows only tokens, so a restore or an open session
- * would otherwise bring that access back.
+ * Changes an operator's role and scope. Throws `operator_unknown`, or the same errors for the scope as
+ * `insertOperator`.
+ *
+ * Set `revokesToken` if the operator loses any access. The token is then replaced, and the new one is discarded. The
+ * trust record, which survives a restore, tracks only tokens, so a restore or an open session would otherwise bring the
+ * access back.
  */
 export async function changeOperator(
   hub: Basics,
@@ -88,7 +99,10 @@ export async function changeOperator(
   else await writeOperator(tx, hub.vault, operator);
 }
 
-/** Only shared tokens can be named, because the master key and the authority concern every host. */
+/**
+ * Validates and records a scope, and returns it sorted and without duplicates. A scope cannot list the master key or
+ * the certificate authority, because they concern every host.
+ */
 async function grantScope(
   { vault }: Basics,
   tx: Tx,
@@ -108,7 +122,11 @@ async function grantScope(
   return { pools: [...new Set(pools)].sort(), secrets: [...new Set(secrets)].sort() };
 }
 
-/** The old token stops working immediately. Join tokens stay valid, because machines may be booting with them. */
+/**
+ * Replaces an operator's token, and returns the new one. The old token stops working immediately. Join tokens that the
+ * operator issued stay valid, because machines may be booting with them, and the result lists the unused ones. Throws
+ * `operator_unknown`.
+ */
 export async function rotateOperatorToken(hub: Caches, name: string, actor: Actor): Promise<OperatorToken> {
   return commitChange(hub, async (tx) => {
     const operator = await readOperator(hub, tx, name);
@@ -118,10 +136,15 @@ export async function rotateOperatorToken(hub: Caches, name: string, actor: Acto
   });
 }
 
+/** Runs `revokeOperator` in its own transaction. */
 export async function removeOperator(hub: Caches, name: string, actor: Actor): Promise<RemovedOperator> {
   return commitChange(hub, (tx) => revokeOperator(hub, tx, name, actor));
 }
 
+/**
+ * Removes an operator, revokes the join tokens and pool tokens that they issued, and withdraws their approvals of host
+ * keys that are not pinned yet. Returns what was revoked, and all verifiers for review. Throws `operator_unknown`.
+ */
 export async function revokeOperator(hub: Caches, tx: Tx, name: string, actor: Actor): Promise<RemovedOperator> {
   const operator = await readOperator(hub, tx, name);
   const revoked = await revokeTokensOfOperator(hub, tx, name, actor);

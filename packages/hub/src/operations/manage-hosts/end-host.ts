@@ -1,4 +1,9 @@
-/** Evicts and removes hosts. */
+/**
+ * Evicts and removes hosts. Both revoke all of the host's credentials. An evicted host stays in the registry, and can
+ * rejoin with a new join token unless it is also banned. A removed host leaves the registry. In both cases the row
+ * keeps the host's incarnation, the counter that makes its earlier credentials invalid. The result lists the secrets
+ * that the host still knows, which the operator may need to rotate.
+ */
 
 import { RollcallError } from '@rollcall/core/errors';
 import { ALL_HOSTS } from '@rollcall/core/keys';
@@ -36,14 +41,21 @@ import { withdrawLostTokens } from '../turnover/former-members.ts';
 import { recallDeparted } from '../turnover/return-host.ts';
 import { assertMayEvict, assertMayRemove, isLimited } from './limited-operators.ts';
 
+/** Whether an operator decides this now, or the hub repeats an earlier decision that a restore has lost. */
 type Decision = 'new' | 'repeated';
 
-/** Invalidates all credentials of the host. With `ban`, it cannot rejoin either. */
+/**
+ * Evicts the host, which invalidates all its credentials. With `ban`, it cannot rejoin either. Throws `host_evicted` if
+ * the host is already evicted and the call would change nothing.
+ */
 export function evictHost(hub: Using<'evidence'>, id: string, ban: boolean, actor: Actor): Promise<HostChangeAnswer> {
   return commitEnd(hub, (tx) => storeEviction(hub, tx, id, ban, actor));
 }
 
-/** Repeats what a restore has lost. Unlike a new decision, this spares a pool host that has taken the id since. */
+/**
+ * Repeats an eviction, ban or removal that a restore has lost. Unlike a new decision, this does not lock out a pool
+ * host that has joined under the same id since.
+ */
 export function repeatEnd(
   hub: Using<'evidence'>,
   id: string,
@@ -57,6 +69,7 @@ export function repeatEnd(
   );
 }
 
+/** Does the work of `evictHost` in the caller's transaction. */
 export function storeEviction(
   hub: Using<'evidence'>,
   tx: Tx,
@@ -65,16 +78,17 @@ export function storeEviction(
   actor: Actor,
   decision: Decision = 'new',
 ): Promise<HostChangeAnswer> {
-  return end(hub, tx, id, actor, async (found) => {
+  return revokeHost(hub, tx, id, actor, async (found) => {
     assertMayEvict(found, actor);
     const { host, wasOutdated, repaired } = found;
     const isEvicted = host.status === 'evicted' && !wasOutdated;
-    const last = lastToEnd(hub, found, decision);
+    const last = highestIncarnationToRevoke(hub, found, decision);
     if (isEvicted && (host.banned === 1 || (!ban && last === host.incarnation)))
       throw new RollcallError('host_evicted', { host: id });
-    // A ban on top of an eviction must not make that eviction the team's own.
+    // `limited` marks an eviction by an operator with a limited token. Adding a ban to someone else's eviction must not
+    // make that eviction count as this operator's own.
     const details = { ban, repaired, ...(isLimited(actor) && { limited: !isEvicted }) };
-    await record(hub, tx, { action: 'host.evicted', host, actor, details });
+    await auditHostChange(hub, tx, { action: 'host.evicted', host, actor, details });
     // Keys that were derived for an old incarnation stay invalid after the host rejoins.
     return {
       ...host,
@@ -86,8 +100,9 @@ export function storeEviction(
 }
 
 /**
- * Removes the host from the registry. Its row stays, so that a new host with this id gets a higher incarnation. Its
- * instance can join again with a JWT, unless an attacker may have one.
+ * Removes the host from the registry. Its row stays, so that a new host with this id gets a higher incarnation. The
+ * same machine can join again with a platform JWT, unless the host was evicted, banned or reported as compromised, or
+ * its row is damaged, because an attacker may then have such a JWT.
  */
 export function removeHost(hub: Using<'evidence'>, id: string, actor: Actor): Promise<HostChangeAnswer> {
   return commitEnd(hub, async (tx) => {
@@ -100,6 +115,10 @@ export function removeHost(hub: Using<'evidence'>, id: string, actor: Actor): Pr
   });
 }
 
+/**
+ * Removes the host in the caller's transaction, and excludes it from running rotations. Unlike `removeHost`, this never
+ * allows the machine to join again with a JWT.
+ */
 export function storeRemoval(
   hub: Using<'evidence'>,
   tx: Tx,
@@ -107,7 +126,7 @@ export function storeRemoval(
   actor: Actor,
   decision: Decision = 'new',
 ): Promise<HostChangeAnswer> {
-  return end(hub, tx, id, actor, async (found) => {
+  return revokeHost(hub, tx, id, actor, async (found) => {
     await assertMayRemove(tx, found, actor);
     const { host, repaired } = found;
     const rotation = await findRunning(tx, hub.vault, MASTER);
@@ -125,20 +144,30 @@ export function storeRemoval(
     await deleteAuthPolicy(tx, id);
     if (id !== ALL_HOSTS) await undeclareHolder(hub, tx, id);
     await writeCeilings(tx, hub.vault, id, {});
-    await record(hub, tx, { action: 'host.removed', host, actor, details });
-    return { ...host, status: 'removed', banned: 0, incarnation: lastToEnd(hub, found, decision) };
+    await auditHostChange(hub, tx, { action: 'host.removed', host, actor, details });
+    return { ...host, status: 'removed', banned: 0, incarnation: highestIncarnationToRevoke(hub, found, decision) };
   });
 }
 
-/** The highest incarnation that ends. After a restore, a pool host may have a ticket for a later one than the row. */
-function lastToEnd(hub: Using<'evidence'>, { host, wasOutdated }: RepairedHost, decision: Decision): number {
+/**
+ * Returns the highest incarnation to invalidate. After a restore, a pool host may have a ticket (its signed proof of
+ * membership) for a later incarnation than its row shows.
+ */
+function highestIncarnationToRevoke(
+  hub: Using<'evidence'>,
+  { host, wasOutdated }: RepairedHost,
+  decision: Decision,
+): number {
   const above = aboveLostTickets(hub);
   if (decision === 'new') return Math.max(host.incarnation, above);
   // An outdated row was raised to the first incarnation that the trust record still accepts.
   return wasOutdated && above > 0 ? host.incarnation - 1 : host.incarnation;
 }
 
-/** An incarnation above that of every ticket that a restore has lost; 0 if there can be none. Reads only memory. */
+/**
+ * Returns an incarnation above that of every ticket that a restore has lost, or 0 if there can be no such ticket. Does
+ * not read the database.
+ */
 function aboveLostTickets({ registry, trust, epoch, revocations, clock }: Using<'evidence'>): number {
   const isAccepted = trust.problem === null;
   if (registry.pools.size === 0 || (isAccepted && epoch === 1)) return 0;
@@ -155,7 +184,11 @@ async function commitEnd(
   return answer;
 }
 
-async function end(
+/**
+ * The steps that eviction and removal share. `decide` returns the host's new row. This function stores it, and deletes
+ * the host's keys, certificates, tokens and inventory.
+ */
+async function revokeHost(
   hub: Using<'evidence'>,
   tx: Tx,
   id: string,
@@ -175,7 +208,7 @@ async function end(
   };
   await updateHost(tx, hub.vault, ended);
   if (ended.status === 'evicted') await recordEviction(hub, tx, id, tokens);
-  // Removing a host that never joined only corrects the list of hosts.
+  // Removing a host that never joined only corrects the list of hosts, so a join token that it shares stays valid.
   const onlyIfUsed = ended.status === 'removed';
   const joinTokens = await revokeTokenOfHost(hub, tx, id, actor, { onlyIfUsed });
   await deleteHostKeys(tx, id);
@@ -197,6 +230,7 @@ async function end(
   };
 }
 
+/** Lists the tokens with a running rotation that a new rotation for a leak would not simply supersede. */
 async function showRotating(
   { vault }: Basics,
   tx: Tx,
@@ -211,7 +245,10 @@ async function showRotating(
   return rotatingSecrets.length === 0 ? {} : { rotatingSecrets };
 }
 
-/** Includes tokens that were unassigned, because a stolen or compromised host does not delete them. */
+/**
+ * Returns the shared tokens that the host may know. This includes tokens that were unassigned, because a stolen or
+ * compromised host does not delete them.
+ */
 async function listKnownTokens({ vault }: Basics, tx: Tx, id: string): Promise<readonly string[]> {
   const delivered = (await findAssignments(tx, vault, id)).map(({ secret }) => secret);
   const names = new Set([...(await listTokensOf(tx, vault, id)), ...delivered]);
@@ -234,7 +271,10 @@ async function excludeTokens(hub: Using<'evidence'>, tx: Tx, id: string, actor: 
   return excluded;
 }
 
-/** The rotation gets its own audit record, because its report reads none about hosts. */
+/**
+ * Excludes a removed host from a rotation. The rotation gets its own audit record, because the rotation's report does
+ * not read the records about hosts.
+ */
 async function excludeRemoved(hub: Basics, tx: Tx, rotation: Rotation, id: string, actor: Actor): Promise<void> {
   await updateRotation(tx, hub.vault, { ...rotation, excluded: [...rotation.excluded, id].sort() }, rotation.phase);
   await recordRotation(hub, tx, rotation, actor, 'rotation.excluded', {
@@ -243,7 +283,7 @@ async function excludeRemoved(hub: Basics, tx: Tx, rotation: Rotation, id: strin
   });
 }
 
-async function record(
+async function auditHostChange(
   hub: Basics,
   tx: Tx,
   change: { action: string; host: HostRecord; actor: Actor; details: NonNullable<AuditEntry['details']> },

@@ -1,4 +1,8 @@
-/** `pool add`, `pool set` and `pool remove`. */
+/**
+ * Implements `pool add`, `pool set` and `pool remove`. A pool is a named group of hosts, which join with the pool's
+ * token or with a platform JWT that matches its JWT rule. Members receive the secrets and service identities that are
+ * assigned to the pool. The functions with a `tx` parameter also serve `rollcall apply`.
+ */
 
 import { encodeHex } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
@@ -42,19 +46,23 @@ import { clearDeparted, withdrawLostTokens } from '../turnover/former-members.ts
 
 type Deps = Using<'evidence'>;
 
-/** Bounds the work of an anonymous join, and the labels of metrics. */
+/** Limits the work that an unauthenticated join request causes, and the number of metric labels. */
 const MAX_POOLS = 256;
 const DEFAULT_MAX_HOSTS = 1_000;
 
 export const defaultSettings = { hosts: '*', maxHosts: DEFAULT_MAX_HOSTS, vanishedHosts: 'stop' } as const;
 
-/** Also replaces a damaged row, and keeps the members of that pool. */
+/** Validates the settings, and runs `insertPool` in its own transaction. Throws `pool_invalid` for invalid settings. */
 export async function addPool(hub: Deps, name: string, settings: PoolSettings, actor: Actor): Promise<void> {
   assertSettings(settings);
   await commitChange(hub, (tx) => insertPool(hub, tx, name, settings, actor));
   hub.nudgeRotation();
 }
 
+/**
+ * Creates a pool. If a damaged row has this name, it replaces the row and keeps that pool's members. Throws
+ * `pool_exists`, `pool_invalid` if the hub already has `MAX_POOLS` pools, or the errors of `updatePool` about hosts.
+ */
 export async function insertPool(hub: Deps, tx: Tx, name: string, settings: PoolSettings, actor: Actor): Promise<void> {
   const pools = await listPools(tx, hub.vault);
   if (typeof pools.get(parseSecretName(name)) === 'object') throw new RollcallError('pool_exists', { name });
@@ -74,25 +82,34 @@ export async function insertPool(hub: Deps, tx: Tx, name: string, settings: Pool
     identities: [],
     tokens: [],
   };
-  await apply(hub, tx, blank, settings, { actor, action: 'pool.added' });
+  await applySettings(hub, tx, blank, settings, { actor, action: 'pool.added' });
 }
 
+/** Validates the settings, and runs `updatePool` in its own transaction. Throws `pool_invalid` for invalid settings. */
 export async function setPool(hub: Deps, name: string, settings: PoolSettings, actor: Actor): Promise<void> {
   assertSettings(settings);
   await commitChange(hub, (tx) => updatePool(hub, tx, name, settings, actor));
   hub.nudgeRotation();
 }
 
+/**
+ * Changes the given settings of an existing pool, and adds or removes the given hosts. Throws `host_not_in_pool`,
+ * `pool_full`, or `rotation_running` if a host would lose a secret that is being rotated.
+ */
 export async function updatePool(hub: Deps, tx: Tx, name: string, settings: PoolSettings, actor: Actor): Promise<void> {
   const pool = withValidCredentials(hub.trust, await readPool(tx, hub.vault, name));
-  await apply(hub, tx, pool, settings, { actor, action: 'pool.changed' });
+  await applySettings(hub, tx, pool, settings, { actor, action: 'pool.changed' });
 }
 
-/** A later pool with this name inherits neither the secrets nor the expired hosts. */
+/** Runs `deletePool` in its own transaction. */
 export async function removePool(hub: Deps, name: string, actor: Actor): Promise<void> {
   await commitChange(hub, (tx) => deletePool(hub, tx, name, actor));
 }
 
+/**
+ * Deletes a pool. A later pool with this name inherits neither its secrets nor its expired hosts. Throws
+ * `pool_not_empty` if the pool has members.
+ */
 export async function deletePool(hub: Deps, tx: Tx, name: string, actor: Actor): Promise<void> {
   const { vault } = hub;
   await awaitOrUnreadable(readPool(tx, vault, name));
@@ -130,7 +147,10 @@ export async function deletePool(hub: Deps, tx: Tx, name: string, actor: Actor):
   await auditChange(hub, tx, actor, 'pool.removed', name, { secrets });
 }
 
-/** Only an admin sets a rule, because the hub fetches its URL, and the rule outlasts whoever has set it. */
+/**
+ * Returns the role that these settings require. Only an admin may set a JWT rule, because the hub fetches the rule's
+ * URL, and the rule stays in effect after the operator who set it is removed.
+ */
 export function roleFor({ jwt }: PoolSettings): 'admin' | 'operator' {
   return jwt ? 'admin' : 'operator';
 }
@@ -147,7 +167,8 @@ function invalid(hint: string): RollcallError {
   return new RollcallError('pool_invalid', { hint });
 }
 
-async function apply(
+/** Stores the pool with `settings` applied to `before`, and moves the listed hosts into or out of it. */
+async function applySettings(
   hub: Deps,
   tx: Tx,
   before: Pool,
@@ -188,6 +209,7 @@ async function apply(
   await assertTokenLimit(hub, tx, addHosts);
 }
 
+/** Moves a host to the pool `to`, or out of its pool if `to` is `undefined`, and updates its secrets and identities. */
 async function moveHost(hub: Deps, tx: Tx, id: string, to: Pool | undefined, actor: Actor): Promise<void> {
   const { vault } = hub;
   const host = await readHost(tx, vault, id);
@@ -207,7 +229,8 @@ async function moveHost(hub: Deps, tx: Tx, id: string, to: Pool | undefined, act
     });
   await updateHost(tx, vault, withPoolIdentities(host, { from, to }));
   for (const secret of await withdrawLostTokens(hub, tx, id)) {
-    // As for `secret unassign`: the rotation could no longer verify the host, but a restore must repeat the removal.
+    // As in `secret unassign`, refuse because the rotation could no longer verify the host. The exception is a restored
+    // hub, on which an operator must be able to repeat the removal.
     if (hub.trust.problem === null && (await findRunning(tx, vault, secret)) !== undefined)
       throw new RollcallError('rotation_running', { hosts: [] });
   }

@@ -1,4 +1,8 @@
-/** Creates or imports secrets: the master key, and tokens that several hosts share. */
+/**
+ * Creates or imports secrets, and changes who uses them. A secret is either the master key, from which the hub derives
+ * each host's own token, or a shared token, which several hosts use. The participants of a shared token are the hosts,
+ * pools and callers without an agent that it is assigned to.
+ */
 
 import { decodeBase64url, decodeUtf8, encodeHex, utf8 } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
@@ -41,6 +45,11 @@ import { declareNewSecret } from './declare-secret.ts';
 import { replaceImport } from './replace-import.ts';
 import { showSecret } from './show-secret.ts';
 
+/**
+ * Creates a secret, or imports it if `body.value` is set, and returns its description. With `body.replace`, it replaces
+ * an earlier import. `alsoWrite` runs in the same transaction. Throws `secret_exists`, or an error of
+ * `parseNewSecretName` or `storeSecret`.
+ */
 export async function createSecret(
   hub: Using<'evidence'>,
   body: CreateSecretBody,
@@ -59,6 +68,7 @@ export async function createSecret(
   return showSecret(hub, hub.db, name);
 }
 
+/** Returns the validated name for a new secret. Throws if it is malformed, or `secret_reserved` if it is reserved. */
 export function parseNewSecretName(text: string): string {
   const name = parseSecretName(text);
   if (name === HOST_TOKEN || name === AUTHORITY) throw new RollcallError('secret_reserved', { secret: name });
@@ -70,7 +80,11 @@ export async function ensureMasterKey(hub: Using<'evidence'>, tx: Tx, actor: Act
   if ((await findSecret(tx, hub.vault, MASTER)) === undefined) await storeSecret(hub, tx, MASTER, {}, actor);
 }
 
-/** The name must be unused, and pass `parseNewSecretName`. */
+/**
+ * Stores version 1 of a new secret, and assigns it to `body.usedBy`. The caller must check that the name is unused and
+ * passes `parseNewSecretName`. Throws `secret_value_known` if another secret has this value, `secret_value_revoked` if
+ * the value was revoked or has a recorded expiry, and errors such as `weak_secret` for an unsuitable value.
+ */
 export async function storeSecret(
   hub: Using<'evidence'>,
   tx: Tx,
@@ -84,7 +98,8 @@ export async function storeSecret(
   const version = createVersion(hub.vault, value, fields);
   const otherName = await findSecretByDigest(tx, version.digest);
   if (otherName !== undefined) throw new RollcallError('secret_value_known', { secret: otherName });
-  // The trust record outlives a deleted secret, and would reject this value now or at its recorded expiry.
+  // The trust record, a file outside the database, outlives a deleted secret. It would reject this value now or at its
+  // recorded expiry.
   const recorded = hub.trust.record.versions.get(encodeHex(version.digest));
   if (refusalAt(recorded, Number.POSITIVE_INFINITY) !== null) throw new RollcallError('secret_value_revoked');
   await releaseName(hub, tx, name, actor);
@@ -107,7 +122,7 @@ export async function storeSecret(
   await hub.clock.save(tx);
 }
 
-/** Adds or removes the hosts and callers that use the token. */
+/** Runs `writeParticipants` in its own transaction, and returns the secret's description. */
 export async function changeParticipants(
   hub: Using<'evidence'>,
   secret: string,
@@ -119,6 +134,10 @@ export async function changeParticipants(
   return showSecret(hub, hub.db, secret);
 }
 
+/**
+ * Adds or removes the hosts, pools and callers that use the token. Throws `rotation_running` for a removal during a
+ * rotation, `no_such_participant`, or `agents_too_old` if an added host's agent cannot handle the secret.
+ */
 export async function writeParticipants(
   hub: Using<'evidence'>,
   tx: Tx,
@@ -153,6 +172,7 @@ interface NewValue {
   readonly weak: boolean;
 }
 
+/** Returns the imported master key, or a random one. Throws `weak_secret` or `malformed_request`. */
 function readMaster(hub: Basics, { value, scheme = { name: 'hkdf' } }: Omit<CreateSecretBody, 'name'>): NewValue {
   const master = value === undefined ? hub.random(32) : decodeBase64url(value);
   if (master === undefined || master.length > limits.masterMaxBytes) throw new RollcallError('malformed_request');
@@ -165,7 +185,10 @@ function readMaster(hub: Basics, { value, scheme = { name: 'hkdf' } }: Omit<Crea
   return { value: master, scheme, weak: false };
 }
 
-/** `createTokenVerifier` throws if the hub could not verify the imported token later. */
+/**
+ * Returns the imported token without surrounding white space, or a generated one. Throws if the hub could not verify
+ * the imported token later, which `createTokenVerifier` checks.
+ */
 function readToken(hub: Basics, body: Omit<CreateSecretBody, 'name'>): NewValue {
   const { value, weak = false } = body;
   if (value === undefined)
@@ -173,7 +196,8 @@ function readToken(hub: Basics, body: Omit<CreateSecretBody, 'name'>): NewValue 
   const bytes = decodeBase64url(value);
   const text = bytes === undefined ? undefined : decodeUtf8(bytes);
   if (text === undefined) throw new RollcallError('malformed_token');
-  // No request carries a key. In a list of keys, a space could separate two of them.
+  // A signing or encryption key may contain spaces, because it is never sent in a request. The exception is a
+  // space-separated list of keys.
   const allowsSpaces = (body.use ?? 'sent') !== 'sent' && !body.list?.endsWith('space');
   createTokenVerifier({ current: { version: 1, value: text }, weak, allowsSpaces });
   const trimmed = text.trim();
@@ -194,14 +218,15 @@ async function addParticipants(
   if (old.length > 0) throw new RollcallError('agents_too_old', { hosts: old.sort() });
   await assertTokenLimit(hub, tx, hosts);
   await includeAgain(hub, tx, [secret], [...hosts, ...participants]);
-  // A new holder would get the version of the backup, which the other hosts may reject.
+  // After a restore, a new host would receive the backup's version, which the other hosts may reject.
   if ((await issueAssignments(hub, tx, secret, hosts)) && gap !== undefined) assertNoRestoreGap(gap, {});
   return participants;
 }
 
 /**
- * A restore repeats removals, but not additions. So a change between `all` and a list of hosts is no removal: repeating
- * it would take the token from hosts that still need it.
+ * Records removed participants, so that the removals can be repeated after a restore. Additions are not repeated. A
+ * change between `all` and a list of hosts therefore does not count as a removal, because repeating it would take the
+ * token from hosts that still need it.
  */
 async function recordParticipants(
   { vault }: Basics,

@@ -1,4 +1,8 @@
-/** `secret declare`: stores what a secret is for, what its values look like, and when it expires. */
+/**
+ * Implements `secret declare`, which stores a secret's declaration: its use (sent to authenticate, signing, encryption
+ * or a fixed value), the format of its values, how programs read a list of keys, and when it expires. The declaration
+ * determines how the secret is rotated, and whether the hub keeps its old versions.
+ */
 
 import { RollcallError } from '@rollcall/core/errors';
 import { type CredentialKind, whyUnsupported } from '@rollcall/core/internal/capabilities';
@@ -44,6 +48,10 @@ import { confirmRevoked } from './confirm-revoked.ts';
 import { propagate } from './disabled-versions.ts';
 import { showSecret } from './show-secret.ts';
 
+/**
+ * Stores the declaration, and returns the secret's description. `body.revoked` also confirms that an operator has
+ * revoked an old value in the system that issued it. Throws the errors of `storeDeclaration`.
+ */
 export async function declareSecret(
   hub: Using<'evidence'>,
   secret: string,
@@ -58,7 +66,13 @@ export async function declareSecret(
   return showSecret(hub, hub.db, secret);
 }
 
-/** With a use, this also replaces a damaged record. */
+/**
+ * Merges `body` into the secret's declaration, and updates the hosts if the use or the key list changes. A damaged
+ * declaration is replaced, but only if `body` specifies a use.
+ *
+ * Throws `rotation_running` for a change that is unsafe during a rotation, `hosts_ahead` after a restore,
+ * `declaration_unconfirmed` if kept versions would be destroyed, or an error of `verifyDeclaration`.
+ */
 export async function storeDeclaration(
   hub: Using<'evidence'>,
   tx: Tx,
@@ -79,8 +93,10 @@ export async function storeDeclaration(
   const record = await verifyDeclaration(hub, tx, secret, { stored, after, versions });
   const changesUse = (before.use ?? 'sent') !== (after.use ?? 'sent');
   const changesList = before.list !== after.list;
-  if (isDamaged ? after.use === 'fixed' : changesUse || (changesList && before.list !== undefined))
-    await assertAtRest(hub, tx, secret);
+  const needsFinishedRotation = isDamaged
+    ? after.use === 'fixed'
+    : changesUse || (changesList && before.list !== undefined);
+  if (needsFinishedRotation) await assertNotRotating(hub, tx, secret);
   const concernsHosts = isDamaged || changesUse || changesList;
   if (concernsHosts) await assertHostsKnown(hub, tx, secret);
   const keptVersions = isDamaged || chooseProfile(before).keepsVersions;
@@ -91,7 +107,11 @@ export async function storeDeclaration(
   if (concernsHosts) await propagate(hub, tx, secret, { always: true });
 }
 
-/** For a secret that this transaction creates. Returns what it declared. */
+/**
+ * Stores and returns the declaration of a secret that this transaction creates. An imported value that looks like a key
+ * gets the format `keep`, so that later versions have the same format. Throws `declaration_invalid` if a generated
+ * value is given an expiry, or an error of `verifyDeclaration`.
+ */
 export async function declareNewSecret(
   hub: Basics,
   tx: Tx,
@@ -117,14 +137,17 @@ export async function declareNewSecret(
       : undefined;
   const isPlain =
     secret !== MASTER && body.format === undefined && decideKind(undefined, [first], record).name === 'shared_token';
-  const isKept =
+  const keepsFormat =
     isImported && isPlain && findLikelyUse(secret, body.variable, value) !== undefined && canKeepFormat(value);
-  const whole = isKept ? { ...record, format: 'keep' } : record;
+  const whole = keepsFormat ? { ...record, format: 'keep' } : record;
   if (whole !== undefined) await writeDeclaration(tx, hub.vault, secret, whole);
   return pickDeclaration({ ...after, ...whole });
 }
 
-/** Call before a secret gets an issuer, which chooses the format of its values. */
+/**
+ * Prepares a secret for an issuer, the agent component that creates its values. Removes the declared format, because
+ * the issuer chooses it. Throws `declaration_unsupported` unless the secret's use is `sent`.
+ */
 export async function declareIssued({ vault }: Basics, tx: Tx, secret: string): Promise<void> {
   const { format, ...rest } = await readDeclaration(tx, vault, secret);
   if ((rest.use ?? 'sent') !== 'sent') {
@@ -140,7 +163,10 @@ interface Change {
   readonly versions: readonly VersionRecord[];
 }
 
-/** Returns the record to store. */
+/**
+ * Validates the new declaration against the secret and its versions, and returns the record to store. Throws
+ * `declaration_unsupported`, `declaration_invalid`, `declaration_scheduled` or `replicas_too_old`.
+ */
 async function verifyDeclaration(
   hub: Basics,
   db: Db,
@@ -149,7 +175,7 @@ async function verifyDeclaration(
 ): Promise<StoredDeclaration> {
   const { expires, ...fields } = after;
   const issuer = await findIssuer(hub, db, secret);
-  // The kind that the secret has whatever is declared.
+  // Find out who creates the secret's values, which does not depend on the declaration.
   const { source } = decideKind(issuer, versions);
   if (secret === MASTER || (source !== 'hub' && ((after.use ?? 'sent') !== 'sent' || after.format !== undefined)))
     throw new RollcallError('declaration_unsupported', { secret });
@@ -172,6 +198,7 @@ const schedules = [
   { capability: 'rehearse', record: keyedRecord('schedule'), only: ' --only rehearsals' },
 ] as const;
 
+/** Throws `declaration_scheduled` if the secret has a schedule that a secret of this kind cannot run. */
 async function assertSchedulesFit(db: Db, secret: string, kind: CredentialKind): Promise<void> {
   for (const { capability, record, only } of schedules) {
     if (whyUnsupported(kind, capability) === undefined || !(await record.listIds(db)).includes(secret)) continue;
@@ -180,19 +207,23 @@ async function assertSchedulesFit(db: Db, secret: string, kind: CredentialKind):
   }
 }
 
-/** A new revision would take the later key from a host that is ahead, also if the hub has not noticed its own restore. */
+/**
+ * Throws if a host may have a newer version than the hub, even if the hub has not noticed that it was restored. A new
+ * assignment would take the newer key away from that host.
+ */
 async function assertHostsKnown(hub: Using<'evidence'>, db: Db, secret: string): Promise<void> {
   await assertMayChange(hub, db, secret);
   const hosts = (await listHostsAhead(hub)).get(secret);
   if (hosts !== undefined) throw new RollcallError('hosts_ahead', { hosts });
 }
 
-async function assertAtRest({ vault }: Basics, db: Db, secret: string): Promise<void> {
+async function assertNotRotating({ vault }: Basics, db: Db, secret: string): Promise<void> {
   if ((await findRunning(db, vault, secret)) === undefined) return;
   const hint = `While the rotation is running, you can only change the lifetime, format and expiry, or add a key list if the secret has none. Finish the rotation, or run \`rollcall rotation rollback ${secret} --reason TEXT\`.`;
   throw new RollcallError('rotation_running', { hosts: [], hint });
 }
 
+/** Throws `declaration_unconfirmed` if the secret has old versions, unless the operator accepts their destruction. */
 function assertConfirmed(secret: string, all: readonly VersionRecord[], body: DeclareBody): void {
   const versions = all
     .filter(({ state }) => state !== 'current' && state !== 'destroyed')

@@ -1,6 +1,10 @@
 /**
- * Operator commands that temporarily re-enable, disable or destroy an old version of a shared token. The hub also
- * disables and destroys versions automatically when they are due.
+ * Implements `secret enable`, `secret disable` and `secret destroy` for the old versions of a shared token. A disabled
+ * version is rejected but still stored, so an operator can enable it again for a while. A destroyed version is deleted.
+ * The hub also disables and destroys versions automatically when they are due.
+ *
+ * Enabling an old database password may need a temporary move (`detour`): programs first move to the second login, so
+ * that the original login can have the old password again.
  */
 
 import { decodeUtf8, encodeHex } from '@rollcall/core/bytes';
@@ -53,7 +57,12 @@ import {
 import { commitChange, refresh } from '../../transactions/refresh.ts';
 import { showSecret } from './show-secret.ts';
 
-/** `secret enable`: verifiers accept the version again for a while. If programs use its login, this only plans a detour. */
+/**
+ * `secret enable`: makes verifiers accept a disabled version again for a while, and returns the secret's description.
+ * If programs use that version's login, this only plans a temporary move, which enables the version later. Throws
+ * `version_leaked`, `version_destroyed`, or an error of `decideEnable`. A temporary move can also fail with
+ * `issuer_unavailable` or `agents_too_old`.
+ */
 export async function enableVersion(
   hub: Using<'evidence'>,
   secret: string,
@@ -64,11 +73,11 @@ export async function enableVersion(
     const versions = await readVersions(hub, tx, secret);
     const logins = await findLogins(hub, tx, secret);
     const after = logins !== undefined && needsDetour(logins, request.version) ? logins.newest : undefined;
-    // A detour waits for the running leg.
+    // The running pass does not prevent the request, because the temporary move waits for it.
     const rotations = (await listRotationsOf(tx, hub.vault, secret)).filter(
       (rotation) => rotation.id !== after?.id || !isRunning(rotation),
     );
-    // Only the leaked version of an encryption key can read its data.
+    // An encryption key may be enabled even after a leak, because only the leaked version can decrypt its data.
     const mayHaveLeaked = locksData(hub, secret);
     const untilMs = decideEnable(
       versions,
@@ -86,16 +95,20 @@ export async function enableVersion(
     const { forMs } = request;
     const detour = { version: version.version, forMs, by: actor.id, after: after.id, hasMoved, epoch: hub.epoch };
     await changeOldPasswords(hub, tx, secret, { detour });
-    // Its retention period must not end while it waits.
+    // Disable the version again to restart its retention period, which must not expire while the move is pending.
     await disableVersion(tx, hub.vault, version, hub.clock.now());
     await hub.clock.save(tx);
-    await record(hub, tx, actor, 'version.enable_requested', version, { forMs });
+    await auditVersion(hub, tx, actor, 'version.enable_requested', version, { forMs });
   }).catch((error: unknown) => throwWithEnding(hub, secret, error));
   await refresh(hub);
   return showSecret(hub, hub.db, secret);
 }
 
-/** A restored database may still contain a version that has since leaked or been destroyed. */
+/**
+ * Returns why a version must not be enabled, or `undefined` if it may be. Consults the trust record outside the
+ * database, because a restored database may still contain a version that has since leaked or been destroyed. A leak
+ * does not ban a key that stored data depends on.
+ */
 export function findBan(
   hub: Pick<Hub, 'trust' | 'secrets'>,
   { secret, digest, value }: VersionRecord,
@@ -109,7 +122,7 @@ function locksData({ secrets }: Pick<Hub, 'secrets'>, secret: string): boolean {
   return kindOfSecret(secrets, secret).locksData && !secrets.declaration(secret).isUnreadable;
 }
 
-/** Call last in its transaction. */
+/** Enables the version until `untilMs`, and reissues the hosts' assignments. Call it last in its transaction. */
 export async function storeEnabled(
   hub: Using<'evidence'>,
   tx: Tx,
@@ -120,12 +133,12 @@ export async function storeEnabled(
 ): Promise<void> {
   await writeVersion(tx, hub.vault, { ...version, enabledUntilMs: untilMs });
   await hub.clock.save(tx);
-  await record(hub, tx, actor, 'version.enabled', version, { until: toTime(untilMs), ...details });
+  await auditVersion(hub, tx, actor, 'version.enabled', version, { until: toTime(untilMs), ...details });
   await propagate(hub, tx, version.secret, { enables: version.version });
   await writeLiftedBan(tx, hub.vault, hub.trust.record, { digest: encodeHex(version.digest) });
 }
 
-/** Programs must not move for an issuer that cannot give the password back. */
+/** Throws unless the issuer is available and able to restore an old password. Programs must not be moved otherwise. */
 function assertRestores(hub: Using<'evidence'>, secret: string, issuer: IssuerRecord): void {
   const { host, evidence } = issuer;
   if (isIssuerGone(hub, issuer))
@@ -135,6 +148,7 @@ function assertRestores(hub: Using<'evidence'>, secret: string, issuer: IssuerRe
   if (evidence.original.restores !== true) throw new RollcallError('agents_too_old', { hosts: [host] });
 }
 
+/** Returns the temporary move that is waiting to enable the `wanted` version, if there is one. */
 async function findWaitingVersion(
   hub: Using<'evidence'>,
   tx: Tx,
@@ -146,14 +160,18 @@ async function findWaitingVersion(
   return waiting?.version === wanted ? waiting : undefined;
 }
 
-/** `secret disable`: disables a re-enabled version, or that of a superseded rotation, before it expires. */
+/**
+ * `secret disable`: disables a re-enabled version, or the version of a superseded rotation, before it expires. If a
+ * temporary move is still waiting to enable the version, cancels that request. Returns the secret's description, and
+ * throws if the version is neither enabled nor waiting.
+ */
 export function endEnabledVersion(
   hub: Using<'evidence'>,
   secret: string,
   wanted: number,
   actor: Actor,
 ): Promise<SecretRow> {
-  return change(hub, secret, async (tx, versions) => {
+  return changeVersions(hub, secret, async (tx, versions) => {
     const waiting = await findWaitingVersion(hub, tx, secret, wanted);
     if (waiting !== undefined) await changeOldPasswords(hub, tx, secret, { detour: { ...waiting, forMs: null } });
     else {
@@ -164,18 +182,21 @@ export function endEnabledVersion(
     }
     const version = withNumber(versions, wanted);
     await disableVersion(tx, hub.vault, version, hub.clock.now());
-    await record(hub, tx, actor, 'version.disabled', version, { because: 'operator' });
+    await auditVersion(hub, tx, actor, 'version.disabled', version, { because: 'operator' });
   });
 }
 
-/** `secret destroy`: destroys a version before its 30-day retention period ends. */
+/**
+ * `secret destroy`: destroys a disabled version before its 30-day retention period expires, and returns the secret's
+ * description. Throws `version_enabled` if the version is enabled or waiting to be.
+ */
 export function destroyDisabledVersion(
   hub: Using<'evidence'>,
   secret: string,
   wanted: number,
   actor: Actor,
 ): Promise<SecretRow> {
-  return change(hub, secret, async (tx, versions) => {
+  return changeVersions(hub, secret, async (tx, versions) => {
     assertDestroyable(versions, wanted, hub.clock.now());
     if (await findWaitingVersion(hub, tx, secret, wanted))
       throw new RollcallError('version_enabled', { version: wanted });
@@ -194,21 +215,22 @@ export async function changeDueVersions(hub: Using<'evidence'>, secret: string, 
   };
   // Check the cache first, because this runs twice a second.
   if (!hub.secrets.versions(secret).some(isDue)) return false;
-  await change(hub, secret, async (tx, versions) => {
+  await changeVersions(hub, secret, async (tx, versions) => {
     await fence?.(tx);
     for (const version of versions.filter(isDue)) {
       if (dueChange(version, hub.clock.now()) === 'destroy')
         await destroy(hub, tx, version, hubActor, 'kept_long_enough');
       else {
         await disableVersion(tx, hub.vault, version, hub.clock.now());
-        await record(hub, tx, hubActor, 'version.disabled', version, { because: 'time_ended' });
+        await auditVersion(hub, tx, hubActor, 'version.disabled', version, { because: 'time_ended' });
       }
     }
   });
   return true;
 }
 
-async function change(
+/** Runs `act` in a transaction, reissues the hosts' assignments, and returns the secret's description. */
+async function changeVersions(
   hub: Using<'evidence'>,
   secret: string,
   act: (tx: Tx, versions: readonly VersionRecord[]) => Promise<void>,
@@ -228,16 +250,17 @@ async function destroy(
   actor: Actor,
   because: string,
 ): Promise<void> {
-  // A restore may have lost the rotation that stored the fingerprint.
+  // Store the fingerprint of a leaked value now, because a restore may have lost the rotation that stored it.
   if (findRecorded(hub, version.secret, version.version)?.isLeaked) await rememberLeaked(tx, hub.vault, version);
   await destroyVersion(tx, hub.vault, version);
   await hub.refused.forget(tx, version.secret, version.version);
-  await record(hub, tx, actor, 'version.destroyed', version, { because });
+  await auditVersion(hub, tx, actor, 'version.destroyed', version, { because });
 }
 
 /**
- * Reissues assignments, and records whether any accepted version is weak. Without `always`, skips hosts whose tokens a
- * restored hub does not know. `correctAssignments` updates them after their report.
+ * Reissues the hosts' assignments (the versions that each should accept and send) after the secret's versions changed,
+ * and records whether any accepted version is weak. Without `always`, it skips hosts whose versions a restored hub does
+ * not know yet. `correctAssignments` updates those hosts after they report.
  */
 export async function propagate(hub: Using<'evidence'>, tx: Tx, secret: string, options?: IssueOptions): Promise<void> {
   const accepted = (await listVersions(tx, hub.vault, secret)).filter(
@@ -267,7 +290,7 @@ function withNumber(versions: readonly VersionRecord[], wanted: number): Version
   return versions.find(({ version }) => version === wanted) as VersionRecord;
 }
 
-function record(
+function auditVersion(
   hub: Pick<Hub, 'clock'>,
   tx: Tx,
   actor: Actor,

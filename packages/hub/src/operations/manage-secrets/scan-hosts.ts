@@ -1,4 +1,8 @@
-/** Finds copies of a shared token on hosts, for `secret scan`, `secret dismiss` and rotations. */
+/**
+ * Implements `secret scan` and `secret dismiss`. A scan is the agents' search for copies of a secret in files and
+ * processes. The hub requests scans, and shows the results that agents report in their heartbeats. A copy of the old
+ * version blocks a rotation until it is gone, or until an operator dismisses it.
+ */
 
 import { decodeUtf8, encodeBase64url } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
@@ -36,10 +40,13 @@ import { kindOfSecret } from '../../secrets/versions/kind-of.ts';
 import { listVersions, readSecret } from '../../secrets/versions/secrets.ts';
 import { inSlices } from '../../transactions/in-slices.ts';
 
-/** `secret scan NAME`: requests a scan from every host that has this token, starting with its next heartbeat. */
+/**
+ * `secret scan NAME`: requests a scan from every host that has this token, starting with its next heartbeat. Returns
+ * the results so far, without waiting. Throws `secret_unknown` or `master_not_searched`.
+ */
 export async function scanHosts(hub: Using<'evidence'>, secret: string, actor: Actor): Promise<ScanAnswer> {
   await transact(hub.db, async (tx) => {
-    await readToken(hub, tx, secret);
+    await assertSearchable(hub, tx, secret);
     const at = hub.clock.now();
     await appendAudit(tx, { at, actor, action: 'secret.scanned', target: secret, outcome: 'done' });
     await hub.scans.storeRequest(tx, secret, at);
@@ -47,8 +54,12 @@ export async function scanHosts(hub: Using<'evidence'>, secret: string, actor: A
   return showScan(hub, secret);
 }
 
+/**
+ * Returns the latest scan result of each active host that has the token, and what the scans could not cover. Throws
+ * `secret_unknown` or `master_not_searched`.
+ */
 export async function showScan(hub: Using<'evidence'>, secret: string): Promise<ScanAnswer> {
-  await readToken(hub, hub.db, secret);
+  await assertSearchable(hub, hub.db, secret);
   await reloadScanRequests(hub);
   const rotation = (await findRotation(hub.db, hub.vault, secret)) ?? null;
   const dismissed = await listDismissed(hub.db, hub.vault, secret);
@@ -74,7 +85,10 @@ export async function showScan(hub: Using<'evidence'>, secret: string): Promise<
   };
 }
 
-/** Counts the active hosts that cannot search for the token because they do not have it. Absent if there are none. */
+/**
+ * Counts the active hosts that cannot search for the token because they do not have it. Omits the field if there are
+ * none.
+ */
 export async function showUnassigned(hub: Caches, secret: string): Promise<{ unassignedHosts?: number }> {
   if (!hub.secrets.tokens().includes(secret)) return {};
   const members = await readMembership(hub.db, hub.vault, secret);
@@ -86,6 +100,10 @@ export async function showUnassigned(hub: Caches, secret: string): Promise<{ una
   return unassignedHosts === 0 ? {} : { unassignedHosts };
 }
 
+/**
+ * Returns one host's scan result for the secret. With `isLenient`, suspected copies are listed separately instead of
+ * counting as copies.
+ */
 function describeHost(
   hub: Using<'evidence'>,
   entry: HostEntry,
@@ -105,7 +123,8 @@ function describeHost(
         ...copy,
         dismissed: findDismissed(dismissed, entry.id, copy)?.reason ?? null,
       }));
-  // The system that checks an issued credential must have its hash. Agents cannot tell that of a single word.
+  // Omit hashes of an issued credential, because the system that checks it must store its hash. Agents cannot tell that
+  // a credential is issued if it is a single word.
   const hashes = kindOfSecret(secrets, secret).isCheckedElsewhere ? [] : show(report?.hashes ?? []);
   const suspects = show(report?.suspects ?? []);
   return {
@@ -127,7 +146,11 @@ function describeHost(
   };
 }
 
-/** `secret dismiss NAME HOST:PLACE`: stops this copy from blocking rotations. `place` is a path or a process id. */
+/**
+ * `secret dismiss NAME HOST:PLACE`: stops a copy, or a location that the scan skipped, from blocking rotations. `place`
+ * is a path or a process id. Returns the updated scan results. Throws `host_unknown`, or `copy_unknown` if the host's
+ * last scan reported nothing there.
+ */
 export async function dismissCopy(
   hub: Using<'evidence'>,
   secret: string,
@@ -165,7 +188,7 @@ export async function dismissCopy(
  * omitted, because a digest would confirm a correct guess.
  */
 export async function digestToken(hub: Basics, secret: string): Promise<TokenDigestsAnswer> {
-  await readToken(hub, hub.db, secret);
+  await assertSearchable(hub, hub.db, secret);
   const key = hub.random(16);
   const values = (await listVersions(hub.db, hub.vault, secret)).flatMap(({ version, value }) => {
     const text = value === undefined ? undefined : decodeUtf8(value.reveal());
@@ -181,12 +204,13 @@ export async function digestToken(hub: Basics, secret: string): Promise<TokenDig
   };
 }
 
-/** The master key is never on a host, so there is nothing to search for. */
-async function readToken(hub: Basics, db: Db, secret: string): Promise<void> {
+/** Throws `secret_unknown`, or `master_not_searched` for the master key, which the hub never sends to a host. */
+async function assertSearchable(hub: Basics, db: Db, secret: string): Promise<void> {
   if (!versionRulesOf(secret).isShared) throw new RollcallError('master_not_searched');
   await readSecret(hub, db, secret);
 }
 
+/** Registers the operator routes for scans. */
 export function registerScanRoutes(on: OperatorRegister, hub: Using<'evidence'>): void {
   on(routes.showScan, async ({ name }) => showScan(hub, name));
   on(routes.scanHosts, async ({ name, actor }) => scanHosts(hub, name, actor));

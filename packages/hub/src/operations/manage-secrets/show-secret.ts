@@ -1,4 +1,7 @@
-/** Shows operators a secret and its versions, but never a value. */
+/**
+ * Builds the description of a secret that `secret show`, `secret list` and the commands that change a secret return:
+ * its versions, who uses it, and any problems. The description never contains a value.
+ */
 
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { deadlineInForce } from '@rollcall/core/internal/awaited-value';
@@ -32,7 +35,10 @@ import { showStores } from './show-stores.ts';
 
 type SecretHub = RevertedHub & GapHub & Pick<Hub, 'clock' | 'epoch' | 'trust' | 'callers' | 'refused'>;
 
-/** Includes reverted hosts, and the accepted and refused callers of a shared token. */
+/**
+ * Returns the description of a secret, including the hosts that have reverted to an older version. For a shared token,
+ * it also lists the declaration, stores, issuer, and accepted and refused callers. Throws `secret_unknown`.
+ */
 export async function showSecret(hub: SecretHub, db: Db, name: string): Promise<SecretRow> {
   const ending = await findEnding(hub, name);
   const row = {
@@ -59,7 +65,10 @@ export async function showSecret(hub: SecretHub, db: Db, name: string): Promise<
   };
 }
 
-/** Adds whether `secret enable` can help each caller. */
+/**
+ * Returns the refused callers with the facts that show whether `secret enable` can help each, such as whether its
+ * version has leaked. Returns them unchanged if the secret's rotations are unreadable.
+ */
 export async function evaluateRefused(
   hub: Pick<Hub, 'vault' | 'epoch' | 'secrets' | 'trust'>,
   db: Db,
@@ -69,8 +78,8 @@ export async function evaluateRefused(
   const rotations = callers.length === 0 ? [] : await awaitOrUnreadable(listRotationsOf(db, hub.vault, secret));
   if (rotations === 'unreadable') return callers;
   const hasLeaked = (version: number) => isLeaked(version, rotations) || findRecorded(hub, secret, version)?.isLeaked;
-  const judged = callers.map((caller) => (hasLeaked(caller.version) ? { ...caller, isLeaked: true } : caller));
-  return withEarlierPasswords(hub, db, secret, judged, hasLeaked);
+  const marked = callers.map((caller) => (hasLeaked(caller.version) ? { ...caller, isLeaked: true } : caller));
+  return withEarlierPasswords(hub, db, secret, marked, hasLeaked);
 }
 
 async function showVersions({ vault, clock, trust, secrets }: SecretHub, db: Db, name: string): Promise<SecretRow> {
@@ -101,6 +110,7 @@ async function showVersions({ vault, clock, trust, secrets }: SecretHub, db: Db,
   };
 }
 
+/** Returns the descriptions of all secrets. */
 export async function listSecretRows(hub: SecretHub & Pick<Hub, 'db'>): Promise<SecretRow[]> {
   const rows: SecretRow[] = [];
   const names = await listSecretNames(hub.db);
@@ -135,8 +145,8 @@ function deadlineOf({ secret, state }: VersionRecord, rotation: Rotation): numbe
 }
 
 /**
- * During the rotation of a shared token, `current` is the version that callers are assigned to send. In the database,
- * the old version stays current until the end.
+ * Returns the state to show for a version. During the rotation of a shared token, `current` is the version that callers
+ * are assigned to send, although in the database the old version stays current until the rotation finishes.
  */
 function stateOf({ secret, version, state }: VersionRecord, rotation: Rotation | undefined): VersionRecord['state'] {
   if (state === 'destroyed' || versionRulesOf(secret).hasGracePeriod || rotation === undefined || !isRunning(rotation))
@@ -148,9 +158,10 @@ function stateOf({ secret, version, state }: VersionRecord, rotation: Rotation |
   return rotation.phase === 'planned' || rotation.phase === 'accept' ? 'next' : 'previous';
 }
 
-// While an old version is enabled, finds the token files whose programs may still send it.
-
-/** Uses the last report of each active host, so an offline host counts until it reports the current version. */
+/**
+ * While an old version is enabled, lists the token files whose programs may still send it. Uses the last report of each
+ * active host, so an offline host is listed until it reports the current version.
+ */
 async function showOutdatedFiles(
   { clock, registry, reports }: AheadHub,
   { name: secret, versions }: SecretRow,

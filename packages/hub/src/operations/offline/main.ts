@@ -1,4 +1,9 @@
-/** The entry points of the commands that open the database themselves and need no running hub. */
+/**
+ * The entry points of the hub's maintenance commands, which open the database themselves and need no running hub:
+ * backup, restore, migration to PostgreSQL, adding a replica, and replacing or recovering the key-encryption key (KEK),
+ * which encrypts the secrets in the database. The commands may run as root, so they check the data directory first and
+ * give the files that they write back to its owner.
+ */
 
 import { lstatSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
@@ -35,11 +40,13 @@ export interface StorageOptions extends DatabaseOptions {
 export interface BackupResult extends BackupSize {
   readonly file: string;
   readonly kekFile: string;
-  /** Present if a KMS wraps the key. The recovery key alone then opens the backup. */
+  /**
+   * The KMS that protects the key-encryption key, if any. The offline recovery key can then open the backup without it.
+   */
   readonly kms?: string;
 }
 
-/** The file `-` is standard output. */
+/** Writes a backup to `file`, or to standard output if `file` is `-`. Throws `file_unwritable` if the file exists. */
 export function backUpHub(file: string, options: StorageOptions): Promise<BackupResult> {
   return withStorage(options, async (storage) => {
     const { paths, database } = storage;
@@ -57,7 +64,10 @@ export function backUpHub(file: string, options: StorageOptions): Promise<Backup
   });
 }
 
-/** The file `-` is standard input. */
+/**
+ * Restores the database from the backup in `file`, or from standard input if `file` is `-`. Unless `backupOnly` is set,
+ * it also uses the hub's automatic checkpoint if that is newer.
+ */
 export function restoreHub(
   file: string,
   options: StorageOptions & { readonly backupOnly?: boolean; readonly chartFile?: string | undefined },
@@ -72,10 +82,12 @@ export function restoreHub(
 
 type OnPostgres = StorageOptions & { readonly database: string };
 
+/** Moves the hub's data from SQLite to the PostgreSQL database in `options`. */
 export function migrateHubDatabase(options: OnPostgres): Promise<MigrationResult> {
   return changeStorage(options, (storage) => migrateDatabase({ ...storage, database: options.database }));
 }
 
+/** Sets up a data directory for another replica of the hub that uses this PostgreSQL database, and returns its path. */
 export function addHubReplica(options: OnPostgres): Promise<{ readonly dir: string }> {
   return changeStorage(options, async (storage) => {
     await addReplica(storage);
@@ -83,6 +95,7 @@ export function addHubReplica(options: OnPostgres): Promise<{ readonly dir: stri
   });
 }
 
+/** Re-encrypts the database with the key-encryption key in `newKekFile`. See `rotateKek`. */
 export function rotateHubKek(
   newKekFile: string,
   options: StorageOptions & KmsOptions,
@@ -92,11 +105,15 @@ export function rotateHubKek(
   return changeStorage(options, (storage) => rotateKek(storage, resolve(newKekFile), confirmExisting, wrapping));
 }
 
+/** Recovers the key-encryption key with the offline recovery key, and writes it to `options.newKekFile`. */
 export function recoverHubKek(file: string, options: RecoverOptions): Promise<RecoveredKek> {
   return recoverKek(file, { ...options, newKekFile: resolve(options.newKekFile) }, systemRandom);
 }
 
-/** Without `kek`, the key file must contain the key itself. */
+/**
+ * Returns the paths and keys with which to access the hub's data, without opening the database. Unless `kek` is given,
+ * the key file must contain the key itself, and not a key that a KMS has encrypted.
+ */
 export function openStorage(options: StorageOptions, kek?: SecretBytes<'kek'>): HubStorage {
   const { dir, kekFile, trustRecord, database, databasePasswordFile } = options;
   const paths = hubPaths(dir, kekFile, trustRecord);
@@ -104,6 +121,7 @@ export function openStorage(options: StorageOptions, kek?: SecretBytes<'kek'>): 
   return { paths, vault, database, databasePasswordFile, random: systemRandom, clock: createSystemClock() };
 }
 
+/** Reads the key file, runs `task`, and converts file and database errors to Rollcall's error codes. */
 async function withStorage<T>(options: StorageOptions, task: (storage: HubStorage) => Promise<T>): Promise<T> {
   // SQLite takes the mode of a new database from the umask.
   process.umask(0o077);
@@ -117,7 +135,10 @@ async function withStorage<T>(options: StorageOptions, task: (storage: HubStorag
   }
 }
 
-/** For commands that write to the data directory, which may belong to another user. */
+/**
+ * Like `withStorage`, for commands that write to the data directory. The directory may belong to another user, so this
+ * rejects unsafe links first, and corrects the files' owners afterwards.
+ */
 function changeStorage<T>(options: StorageOptions, task: (storage: HubStorage) => Promise<T>): Promise<T> {
   return withStorage(options, async (storage) => {
     await assertSafeForRoot(storage.paths.dir);
@@ -130,7 +151,10 @@ function sqliteFiles(database: string): string[] {
   return ['', '-wal', '-shm', '.lock'].map((suffix) => `${database}${suffix}`);
 }
 
-/** Under systemd, only root can read the key-encryption key, but the hub runs as the owner of its directories. */
+/**
+ * When running as root, gives each of the hub's files to the owner of its directory. Under systemd, only root can read
+ * the key-encryption key, but the hub runs as the owner of its directories.
+ */
 function fixOwners({ database, hubRoot, trustRecord, checkpoint }: HubPaths): void {
   if (process.getuid?.() !== 0) return;
   for (const file of [...sqliteFiles(database), hubRoot, trustRecord, checkpoint].filter(exists)) {
