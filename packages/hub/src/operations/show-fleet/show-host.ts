@@ -1,4 +1,9 @@
-/** `host list` and `host show`. */
+/**
+ * Builds the responses for `host list` and `host show`, and defines the flags that mark a host's problems. Most of the
+ * data comes from the registry, the hub's in-memory record of all hosts that have been added and not removed. A host is
+ * fresh while its heartbeats arrive in time. An assignment tells a host which versions of a secret to accept and to
+ * send.
+ */
 
 import { authMethods, noPolicy } from '@rollcall/core/auth-methods';
 import { RollcallError } from '@rollcall/core/errors';
@@ -36,7 +41,11 @@ import { listUnreadableRows } from '../pin-keys/repair-rows.ts';
 
 type Deps = Using<'liveness' | 'leases' | 'evidence' | 'replicas'>;
 
-/** One page of the registry: hosts whose ids come after `after`. `fresh` selects the active, fresh hosts, or the others. */
+/**
+ * Returns one page of the hosts whose ids sort after `after`. If there are more, `next` is the `after` for the next
+ * page. With `fresh` set to true, lists only hosts that are active and fresh, and with false, only the others. `pools`
+ * restricts the list to the hosts of those pools.
+ */
 export async function listHosts(
   hub: Deps,
   after = '',
@@ -62,7 +71,10 @@ export async function listHosts(
   return next === undefined ? { hosts } : { hosts, next };
 }
 
-/** Also shows a host with damaged rows, and names their tables. */
+/**
+ * Returns the details of one host, or throws `host_unknown`. A host with damaged database rows is still shown, and
+ * `unreadable` lists the affected tables.
+ */
 export async function showHost(hub: Deps, id: string): Promise<ShowHostAnswer> {
   const { db, registry } = hub;
   const host = await awaitOrUnreadable(readHost(db, hub.vault, id));
@@ -80,7 +92,7 @@ export async function showHost(hub: Deps, id: string): Promise<ShowHostAnswer> {
     addedAt: host === 'unreadable' ? null : toTime(host.added_at),
     assignments: assignments.filter((assignment) => !isDrop(assignment)).map(toAssignmentRow),
     released: assignments.filter((assignment) => isDrop(assignment) && !isProven(assignment)).map(toPositions),
-    // With a damaged row, assume the worst.
+    // If a row is damaged, assume that the host knows the master key.
     knowsMaster:
       host === 'unreadable' ||
       masterVersions === 'unreadable' ||
@@ -102,7 +114,11 @@ export async function showHost(hub: Deps, id: string): Promise<ShowHostAnswer> {
   };
 }
 
-/** Control planes read single hosts often, and only a store needs a look at the other hosts, which may have taken it over. */
+/**
+ * Returns the services, programs, stores and issuers on this host that depend on a secret. Reads other hosts only if a
+ * store is orphaned, because another agent may have taken it over. Control planes request single hosts often, so the
+ * usual case must be cheap.
+ */
 async function listDependentsOfHost(hub: Deps, entry: HostEntry): Promise<DependentRow[]> {
   const reported = reportedDependents(hub, entry);
   if (reported.some(({ health }) => health === 'orphaned')) return listDependentsOfHosts(hub, hub.db, [entry.id]);
@@ -125,7 +141,9 @@ async function showJoinToken({ db, vault, clock }: Basics, id: string): Promise<
   return { joinToken: { issuedBy: creatorOf(token), expiresAt: toTime(token.expires_at) } };
 }
 
-/** So that a caller sees what it has just done on another replica, such as a reclaim. */
+/**
+ * Loads changes from the database, so that a client sees what it has just done on another replica, such as a reclaim.
+ */
 async function catchUp({ registry, replicas, updates }: Using<'replicas'>): Promise<void> {
   await registry.catchUp();
   if (replicas.others().length > 0) await updates.catchUp();
@@ -156,11 +174,15 @@ function refusedBy({ reports }: Using<'evidence'>, { id, incarnation }: HostEntr
   return reports.of(id, incarnation).refused;
 }
 
-/** Only active hosts count, because the hub refuses the others on purpose. */
+/**
+ * Returns whether the host keeps failing to authenticate. Only active hosts count, because the hub refuses the others
+ * on purpose. `nowMs` is a monotonic time.
+ */
 export function failsToAuthenticate({ clock }: Pick<Hub, 'clock'>, entry: HostEntry, nowMs: number): boolean {
   return statusOf(entry) === 'active' && isAuthFailing(entry, clock.startedMonotonic, nowMs);
 }
 
+/** Converts a registry entry to a row of `host list`. `nowMs` is a monotonic time. */
 export function toRow(hub: Deps, entry: HostEntry, nowMs = hub.clock.monotonic()): HostRow {
   const { pinFingerprint: fingerprint, pinTrustSource: trustSource, pinSuite: suite, provenVersion: version } = entry;
   return {
@@ -187,9 +209,11 @@ export function toRow(hub: Deps, entry: HostEntry, nowMs = hub.clock.monotonic()
 
 type Check = (hub: Using<'liveness' | 'evidence' | 'replicas'>, entry: HostEntry, time: HubTime) => boolean;
 
+/** Returns whether the host has presented a key that is waiting for an operator's approval. */
 export const hasPendingKey = (_hub: Basics, { otherKeys }: HostEntry) =>
   otherKeys.some(({ state }) => state === 'pending');
 
+/** For each flag that a host's row can show, the check for whether the flag applies. */
 export const hostFlags = {
   unreadable: (_, entry) =>
     isUnreadable(entry) || (entry.authMethods !== noPolicy && Object.values(entry.authMethods).includes('unreadable')),
@@ -217,20 +241,29 @@ const flagChecks = Object.entries<Check>(hostFlags);
 
 function flagsOf(hub: Using<'liveness' | 'evidence' | 'replicas'>, entry: HostEntry): string[] {
   const time = hub.clock.read();
-  return flagChecks.filter(([, holds]) => holds(hub, entry, time)).map(([flag]) => flag);
+  return flagChecks.filter(([, applies]) => applies(hub, entry, time)).map(([flag]) => flag);
 }
 
+/**
+ * Returns the state of the host's recovery that the hub refused pending approval: `waiting`, `copied` if heartbeats
+ * since then show that a second machine has the host's key, or `ended`, also if there is no such recovery.
+ */
 export function recoveryOf(hub: Pick<Hub, 'clock'>, entry: HostEntry, { waiting } = entry.proofs) {
-  // The status and the metrics ask this for every host.
+  // Return early, because the status and the metrics call this for every host.
   if (waiting === null) return 'ended';
   return judgeWaitingRecovery(waiting, lastSeenAt(hub, entry, hub.clock.monotonic()) ?? 0);
 }
 
+/** Returns whether the hub has detected that the host's disk, and with it the host's key, was copied. */
 export function isDiskCopied(hub: Pick<Hub, 'clock'>, entry: HostEntry): boolean {
   return entry.proofs.isFrozen || recoveryOf(hub, entry) === 'copied';
 }
 
-/** A replica that is behind declares no further host stale. */
+/**
+ * Returns whether the host is `fresh`, `unconfirmed` or `stale` at the monotonic time `nowMs`. A replica that is behind
+ * may have missed heartbeats. It therefore reports `unconfirmed` instead of `stale`, unless the host was already stale
+ * when the replica last caught up.
+ */
 export function livenessAt(
   hub: Pick<Hub, 'pacing' | 'liveness' | 'updates'>,
   entry: HostEntry,

@@ -1,4 +1,8 @@
-/** Adds what hosts report to the census of a map. */
+/**
+ * Collects the items for the map of a secret, which shows what uses the secret and at which version. The functions here
+ * turn the reports of hosts (their programs, services, listeners, stores and scan results) into map items, and add them
+ * to a census, which groups equal items and counts them.
+ */
 
 import { type Dependent, evaluateService, HEALTHY } from '@rollcall/core/internal/dependents';
 import {
@@ -26,10 +30,16 @@ import { listDismissed, withoutDismissed } from '../../secrets/scans/dismissed-c
 import { kindOfSecret } from '../../secrets/versions/kind-of.ts';
 import { inSlices } from '../../transactions/in-slices.ts';
 
-/** Longer than usual, because a person waits for the map, and each pause takes a millisecond. */
+/**
+ * How long a loop over hosts runs before it yields to other work. This is longer than usual, because an operator is
+ * waiting for the map, and each pause takes a millisecond.
+ */
 const SLICE_MS = 8;
 
-/** For the master key: each agent calls the hub with a token that is derived from one version. */
+/**
+ * Adds the items for the master key: the hub as the verifier, and each agent as a caller. An agent calls the hub with a
+ * token that is derived from one version of the master key.
+ */
 export async function countAgents(hub: Using<'evidence'>, census: Census, secret: string): Promise<void> {
   const time = hub.clock.read();
   census.add(hubItem(REPLICA, hub.secrets.accepts(secret)));
@@ -41,6 +51,10 @@ export async function countAgents(hub: Using<'evidence'>, census: Census, secret
   await inSlices(hub.clock, hub.registry.entries(), visit, SLICE_MS);
 }
 
+/**
+ * Adds the items of every host that has the secret and is not evicted, and then the secret's stores and its vanished
+ * services. Returns the ids of the hosts whose agent's listener verifies the secret.
+ */
 export async function countHosts(
   hub: Using<'evidence'>,
   census: Census,
@@ -76,7 +90,7 @@ export async function countHosts(
   return { listeners };
 }
 
-/** A URL that the hub probes during rotations. */
+/** Returns the map item for a declared verifier, which is a URL that the hub probes during rotations. */
 export function verifierItem(
   { probes }: Using<'evidence'>,
   declared: Dependent,
@@ -85,7 +99,7 @@ export function verifierItem(
   if (running === undefined || declared.health === 'failing') return serviceItem(declared, undefined, undefined);
   const key = [running.secret, declared.name, probedPhaseOf(running)] as const;
   const probe = probes.find(...key);
-  // The rotation's blockers say whether these are the right versions.
+  // Compare the probe with itself, so that any accepted versions pass here. The rotation's blockers report wrong ones.
   const condition = evaluateService(
     { probe, problem: probes.problemOf(...key) ?? null, file: HEALTHY },
     { send: null, accept: probe?.accepts ?? [] },
@@ -93,7 +107,10 @@ export function verifierItem(
   return serviceItem({ ...declared, ...condition }, undefined, { probe, reportsUsage: false });
 }
 
-/** Leaves out stores, because another agent may have taken one over. */
+/**
+ * Adds a host's programs and services, or the host itself if it reports no dependents. Omits stores, because another
+ * agent may have taken one over.
+ */
 function countPrograms(
   hub: Using<'evidence'>,
   census: Census,
@@ -137,6 +154,7 @@ function toMappedHost(entry: HostEntry, secret: string, { nowMs, monotonicMs }: 
   return { id: entry.id, pool: entry.pool, silence: silenceOf(entry, monotonicMs), wanted, isDue };
 }
 
+/** Returns the code of the reason why the host is not reporting, or `undefined` if it is online. */
 function silenceOf(entry: HostEntry, monotonicMs: number): string | undefined {
   if (entry.status === 'unreadable') return 'store_unreadable';
   if (entry.status === 'invited') return 'host_not_joined';

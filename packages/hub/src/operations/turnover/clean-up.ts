@@ -1,4 +1,8 @@
-/** Deletes pool tokens whose overlap is over, and the rows of hosts that have been gone for a week. */
+/**
+ * The periodic cleanup for pools (named groups of hosts that join with a shared pool token). It deletes a replaced pool
+ * token once its overlap with the new token has expired, and purges the rows of hosts that left or expired more than a
+ * week ago. Until then, such a host can return with its key.
+ */
 
 import { RETURN_MS } from '@rollcall/core/internal/turnover';
 import { auditChange, hubActor } from '../../audit/audit.ts';
@@ -30,14 +34,18 @@ import { clearDeparted } from './former-members.ts';
 
 const HOSTS_PER_TRANSACTION = 200;
 
-/** Returns whether more is due. */
+/**
+ * Deletes expired replaced tokens, and purges up to 200 departed hosts. Returns whether the batch was full, in which
+ * case more hosts may be due. `fence` aborts the purge if this replica is no longer the leader.
+ */
 export async function cleanUpPools(hub: Using<'pools'>, fence?: Fence): Promise<boolean> {
   const { db, vault } = hub;
   const nowMs = hub.clock.now();
   for (const { name, tokens } of hub.pools.all()) {
     const [, replaced] = tokens;
     if (replaced === undefined || replaced.expiresAtMs > nowMs) continue;
-    // A backup has this token with its original lifetime. Deleting it enters the revocation in the trust record.
+    // A backup may contain this token with its original lifetime. Deleting the token adds its revocation to the trust
+    // record, so that a restore cannot make it valid again.
     await commitChange(hub, async (tx) => {
       const pool = await readPool(tx, vault, name);
       await writePool(tx, vault, { ...pool, tokens: pool.tokens.filter(({ id }) => id !== replaced.id) });
@@ -57,7 +65,7 @@ export async function cleanUpPools(hub: Using<'pools'>, fence?: Fence): Promise<
         e.not(e.exists(e.selectFrom('hosts').select('id').whereRef('id', '=', 'pool_members.host'))),
       ]),
     )
-    // Revocation lists need the certificates that are still valid.
+    // Skip hosts with unexpired certificates, because revocation lists need those rows.
     .where((e) =>
       e.not(
         e.exists(
@@ -81,7 +89,7 @@ export async function cleanUpPools(hub: Using<'pools'>, fence?: Fence): Promise<
         purged = await purge(hub, tx, member, purged);
     }
     await purgedRecord.write(tx, vault, purged);
-    // The newest change must stay, because the next number follows from it.
+    // Add a new change first. The newest row in `changes` must not be deleted, because the next number follows from it.
     await recordChange(tx);
     await tx
       .deleteFrom('changes')
@@ -92,6 +100,10 @@ export async function cleanUpPools(hub: Using<'pools'>, fence?: Fence): Promise<
   return due.length === HOSTS_PER_TRANSACTION;
 }
 
+/**
+ * Deletes the records of joins with pool tokens that no longer exist. Runs only after the set of tokens has changed,
+ * and deletes nothing while any pool is damaged.
+ */
 async function sweepJoins({ db, vault, pools }: Using<'pools'>): Promise<void> {
   const idsOf = (all: readonly Pool[]): string[] => all.flatMap(({ tokens }) => tokens.map(({ id }) => id));
   const current = idsOf(pools.all()).join();
@@ -104,7 +116,11 @@ async function sweepJoins({ db, vault, pools }: Using<'pools'>): Promise<void> {
   pools.sweptTokens = current;
 }
 
-/** Deletes the host's rows, and returns `before` with its numbers. */
+/**
+ * Deletes a departed host's rows. Returns `before`, raised to the host's incarnation, revisions, fencing number and
+ * departure time, so that a later host with the same id never reuses a number. If the host's own row is damaged or is
+ * not marked as removed, deletes only its pool membership.
+ */
 async function purge(
   hub: Basics,
   tx: Tx,
@@ -125,7 +141,7 @@ async function purge(
   await deleteReports(tx, [id]);
   for (const table of ['certificates', 'assignments', 'restart_turns'] as const)
     await tx.deleteFrom(table).where('host', '=', id).execute();
-  // Only this row says that the machine knows a master key.
+  // Keep the host's row if the machine knows a master key, because nothing else records that.
   if (host?.known_master_version === null) await tx.deleteFrom('hosts').where('id', '=', id).execute();
   else if (host !== undefined)
     await writeMember(tx, vault, { host: id, pool, incarnation, since, state: 'purged', joined_by: null });

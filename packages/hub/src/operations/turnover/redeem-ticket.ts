@@ -1,4 +1,8 @@
-/** Compares a ticket with the database, and writes the rows of a host that a restore has lost. */
+/**
+ * Lets a pool host return after the hub was restored from a backup that lacks the host. The host presents a ticket,
+ * which is the hub's signed proof of its pool, incarnation and public key. `return-host.ts` calls these functions to
+ * compare the ticket with the database, and to recreate the lost rows.
+ */
 
 import { RollcallError } from '@rollcall/core/errors';
 import { decideReturn, holdsLaterVersions, type KnownOfHost } from '@rollcall/core/internal/turnover';
@@ -22,22 +26,27 @@ import { listVersions } from '../../secrets/versions/secrets.ts';
 import { depart } from './depart.ts';
 import { clearDeparted, newMember } from './former-members.ts';
 
+/** Returns the host's public key that the ticket certifies. */
 export function keyOf({ key }: Ticket): HostPublicKey {
   return new HostPublicKey(Uint8Array.from(Buffer.from(key, 'base64url')));
 }
 
-/** Throws `unavailable` if a row is damaged, or if the result depends on a restore that is not accepted yet. */
+/**
+ * Compares a verified ticket with the database. Returns `known` if the hub still has the host's rows, `lost` if a
+ * restore has lost them, and otherwise the reason why the host cannot return. Throws `unavailable` if a row is damaged,
+ * or if the result depends on a restore that is not accepted yet.
+ */
 export async function evaluateTicket(hub: Caches, db: Db, ticket: Ticket): Promise<ReturnType<typeof decideReturn>> {
   const { vault, trust } = hub;
   const { host: id } = ticket;
-  let own: HostRecord | undefined;
+  let sameHost: HostRecord | undefined;
   for (const { host } of await listHostsIgnoringCase(db, vault, [id])) {
     if (host === 'unreadable') throw new RollcallError('unavailable', { because: 'store_unreadable' });
-    if (host.id === id) own = host;
+    if (host.id === id) sameHost = host;
     else if (host.status !== 'removed') return 'taken';
   }
   const verdict = decideReturn(ticket, {
-    row: own && (await awaitOrUnavailable(describeRow(hub, db, own))),
+    row: sameHost && (await awaitOrUnavailable(describeRow(hub, db, sameHost))),
     isRevoked:
       ticket.incarnation < trust.lowestIncarnation(id) ||
       hub.revocations.isLockedOut(id, ticket.incarnation) ||
@@ -61,16 +70,23 @@ async function describeRow(
   return { ...row, status: status === 'removed' && member !== undefined ? 'departed' : status };
 }
 
+/**
+ * Returns the epochs and the earliest time in which a ticket must have been issued for its host to count as lost, or
+ * `undefined` if no host can return with this ticket.
+ */
 async function findLostPeriod(hub: Basics, db: Db, ticket: Ticket): Promise<KnownOfHost['lost']> {
   if (!ticket.hasCurrentSigner || !(await readLostHosts(hub, db, ticket.pool)).mayReturn) return undefined;
   const pool = await findPool(db, hub.vault, ticket.pool);
   if (pool === undefined || (pool.id ?? '') !== ticket.poolId) return undefined;
-  // A purged host has no rows either, but its ticket is older than its departure.
+  // A purged host has no rows either. It does not count as lost, because its ticket is older than its departure.
   const { departedAtMs } = await readPurged(db, hub.vault, hub.clock.now());
   return { fromEpoch: pool.ticketsFromEpoch ?? 1, beforeEpoch: hub.epoch, afterMs: departedAtMs };
 }
 
-/** Stores the host as expired, so that it returns like any other. */
+/**
+ * Recreates a lost host's rows and pinned key from its ticket. Stores the host as expired, so that it returns like any
+ * other expired host. If the backup has an earlier host with the same id, that host is replaced.
+ */
 export async function storeLostHost(hub: Using<'evidence'>, tx: Tx, ticket: Ticket): Promise<void> {
   const { vault } = hub;
   const { host: id, incarnation, generation, joinedAtMs } = ticket;
@@ -99,8 +115,9 @@ export async function storeLostHost(hub: Using<'evidence'>, tx: Tx, ticket: Tick
 }
 
 /**
- * A new assignment would replace tokens that the restore has lost with older ones. So this dates it before the host's
- * own. The host then counts as ahead, like the hosts in the backup.
+ * Prevents a returning host's new assignments from replacing tokens that the restore has lost with older ones. For each
+ * secret of which the host reports later versions than the hub would assign, stores the assignment with an earlier
+ * position than the host's own. The host then counts as ahead of the hub, like the hosts in the backup.
  */
 export async function keepLaterTokens(
   { vault, epoch, clock }: Basics,
@@ -108,20 +125,23 @@ export async function keepLaterTokens(
   { host, held = [] }: Pick<KeyProofBody, 'host' | 'held'>,
 ): Promise<void> {
   const secrets = await listTokensOf(tx, vault, host);
-  for (const own of held.filter((one) => one.epoch < epoch && secrets.includes(one.secret))) {
-    const { secret } = own;
+  for (const reported of held.filter((one) => one.epoch < epoch && secrets.includes(one.secret))) {
+    const { secret } = reported;
     const versions = await listVersions(tx, vault, secret);
-    // The host got no assignment if the trust record rejects the current version. The hub never delivers this one.
+    // The host has no assignment if the trust record rejects the current version. Use a placeholder in that case, which
+    // the hub never delivers.
     const send = versions.find(({ state }) => state === 'current')?.version;
     const rejected =
       send === undefined ? undefined : { host, secret, accept: [send], send, refuse: [], issuedAt: clock.now() };
     const issued = (await listAssignments(tx, vault, secret, [host])).get(host) ?? rejected;
-    if (typeof issued !== 'object' || !holdsLaterVersions(own, issued)) continue;
-    const newest = Math.max(...own.accept);
-    // The hub has rolled that version back.
+    if (typeof issued !== 'object' || !holdsLaterVersions(reported, issued)) continue;
+    const newest = Math.max(...reported.accept);
+    // If the hub has rolled back the host's newest version, the host must not keep that version.
     if (versions.some(({ version, state }) => version === newest && (state === 'disabled' || state === 'destroyed')))
       continue;
-    const revision = Math.max(0, own.revision - Math.max(1, newest - issued.send));
-    await writeAssignments(tx, vault, [{ ...issued, epoch: own.epoch, revision, ackedRevision: 0, ackedAt: null }]);
+    const revision = Math.max(0, reported.revision - Math.max(1, newest - issued.send));
+    await writeAssignments(tx, vault, [
+      { ...issued, epoch: reported.epoch, revision, ackedRevision: 0, ackedAt: null },
+    ]);
   }
 }

@@ -1,4 +1,10 @@
-/** The one way back for a host that has stopped, has expired or was lost in a restore: it proves its key, as in a recovery. */
+/**
+ * Handles the return of a pool host that has departed (it stopped or expired), or that a restore of the hub has lost.
+ * Such a host can return only as in a recovery: it requests a challenge, and proves that it has its host key. A lost
+ * host also presents a ticket, the hub's signed proof of its pool and key.
+ *
+ * The file also registers departed hosts again for operator commands that need a registered host.
+ */
 
 import { RollcallError } from '@rollcall/core/errors';
 import { describePoolRefusal } from '@rollcall/core/internal/turnover';
@@ -31,8 +37,8 @@ import { withdrawLostTokens } from './former-members.ts';
 import { evaluateTicket, keepLaterTokens, keyOf, storeLostHost } from './redeem-ticket.ts';
 
 /**
- * Like `receiveChallengeRequest`, but also knows the keys of hosts that may return. For a host with a ticket, it tells
- * operators why the host may not, and throws `host_forgotten` if the host should join again.
+ * Returns a key challenge like `receiveChallengeRequest`, but also knows the keys of departed and lost hosts. If a host
+ * with a ticket cannot return, records the reason for operators. Throws `host_forgotten` if that host must join again.
  */
 export async function challengeAnyHost(
   hub: Using<'keys' | 'replicas' | 'pools'>,
@@ -57,7 +63,7 @@ export async function challengeAnyHost(
   return { challenge: challenge as ChallengeAnswer['challenge'] };
 }
 
-/** Returns the key of a host that a restore has lost. */
+/** Returns the ticket's key if a restore has lost the host, and otherwise `undefined`. Throws `host_forgotten`. */
 async function checkTicket(
   hub: Using<'keys' | 'pools'>,
   body: ChallengeBody,
@@ -76,15 +82,19 @@ async function checkTicket(
   return undefined;
 }
 
-/** The query finds no row for a registered host, so that its duration does not reveal which hosts exist. */
+/**
+ * Returns whether the host has left its pool or expired. The query finds no row for a registered host, so that its
+ * duration does not reveal which hosts exist.
+ */
 async function isAway(db: Db, host: string): Promise<boolean> {
   const away = db.selectFrom('pool_members').select('host').where('state', 'in', ['left', 'expired']);
   return (await away.where('host', '=', host).executeTakeFirst()) !== undefined;
 }
 
 /**
- * Registers a host that is away again, in its former incarnation. The caller must go on to check the proof of
- * `fingerprint` as for any active host, in the same transaction. Does nothing for other hosts. Throws `pool_full`.
+ * Registers a departed or lost host again, in its former incarnation, if `fingerprint` matches its key. Does nothing
+ * for other hosts. Throws `pool_full`. The caller must then check the proof of `fingerprint` as for any active host, in
+ * the same transaction.
  */
 export async function readmit(
   hub: Using<'keys' | 'pools' | 'evidence'>,
@@ -107,7 +117,7 @@ export async function readmit(
   const pool = member && (await awaitOrUnavailable(findPool(tx, vault, member.pool)));
   const host = await findDeparted(hub, tx, id);
   if (member === undefined || pool === undefined || host === undefined) return;
-  // A restored pool may be full of hosts that have ended since the backup.
+  // The limit does not apply to a lost host, because a restored pool may be full of hosts that no longer exist.
   if (!wasLost && (await countMembers(tx, pool.name)) >= pool.maxHosts) {
     hub.pools.recordRefusal(pool.name, describePoolRefusal('full', pool.name, id), from);
     throw new RollcallError('pool_full', { name: pool.name });
@@ -115,7 +125,7 @@ export async function readmit(
   await updateHost(tx, vault, withPoolIdentities({ ...host, status: 'active' }, { to: pool }));
   await writeMember(tx, vault, { ...member, state: 'member', since: hub.clock.now(), joined_by: null });
   await withdrawLostTokens(hub, tx, id);
-  // The removal of its predecessor has excluded the id.
+  // Removing an earlier host with this id has excluded the id from running rotations.
   if (wasLost) await includeAgain(hub, tx, [MASTER, ...NAMED_ROTATIONS, ...(await listTokensOf(tx, vault, id))], [id]);
   await issueAllAssignments(hub, tx, id);
   await keepLaterTokens(hub, tx, body);
@@ -127,7 +137,10 @@ export async function readmit(
   });
 }
 
-/** For `host rejoin`: registers a departed host as one that has yet to join. Its old key can no longer return. */
+/**
+ * For `host rejoin`: registers a departed host as invited, in a new incarnation, and deletes its keys, so that it must
+ * join again. Does nothing if the host has not departed.
+ */
 export async function inviteDeparted(hub: Basics, tx: Tx, id: string): Promise<void> {
   const { vault } = hub;
   const member = (await isAway(tx, id)) ? await findMember(tx, vault, id) : undefined;
@@ -158,19 +171,26 @@ export async function recallDeparted(hub: Basics, tx: Tx, id: string): Promise<v
   else await writeMember(tx, hub.vault, { ...member, state: 'member', joined_by: null });
 }
 
-/** `undefined` if another host has taken the id, in any case. */
+/**
+ * Returns the row of the removed host with this id. Returns `undefined` if there is none, or if another host now uses
+ * the id, ignoring letter case.
+ */
 async function findDeparted({ vault }: Basics, tx: Tx, id: string): Promise<HostRecord | undefined> {
   const hosts = (await listHostsIgnoringCase(tx, vault, [id])).map(({ host }) => host);
   const removed = hosts.filter((host): host is HostRecord => host !== 'unreadable' && host.status === 'removed');
   return removed.length === hosts.length ? removed.find((host) => host.id === id) : undefined;
 }
 
-/** An agent has found its state on another machine, and stopped. The original host is not affected. */
+/**
+ * Records that an agent found that its state was copied from another machine, and stopped. The original host is not
+ * affected.
+ */
 async function recordCopy(hub: Using<'pools'>, { host, pool }: Ticket, from: string): Promise<void> {
   const { pools, clock } = hub;
   pools.recordRefusal(pool, describePoolRefusal('copied', pool, host), from);
   hub.counts.add('instances', 'clone');
-  // An autoscaler starts many machines from the image, and each restarts its agent.
+  // Limit the audit records per pool, because an autoscaler starts many machines from the same image, and each machine
+  // keeps restarting its agent.
   if (clock.monotonic() - (pools.copyAlertedAtMs.get(pool) ?? -Infinity) < limits.cloneAlertMs) return;
   pools.copyAlertedAtMs.set(pool, clock.monotonic());
   const entry = {

@@ -1,4 +1,8 @@
-/** Assignments: which versions of a secret each host accepts and sends, and which revision it has proven. */
+/**
+ * Reads and writes the `assignments` table. An assignment tells one host which versions of one secret to accept, and
+ * which version to send. Each change creates a new revision, and the host proves a revision by using its version in a
+ * heartbeat. A row that fails verification is returned as `'unreadable'`.
+ */
 
 import { inBatches, upsertRows } from '../../database/batches.ts';
 import { everyHost } from '../../database/host-filter.ts';
@@ -13,6 +17,9 @@ import { MASTER } from '../versions/secrets.ts';
 export interface AssignmentRecord {
   readonly host: string;
   readonly secret: string;
+  /**
+   * The hub's epoch when the assignment was issued. It increases after a restore, or when the hub's time is set back.
+   */
   readonly epoch: number;
   readonly revision: number;
   readonly accept: readonly number[];
@@ -20,8 +27,12 @@ export interface AssignmentRecord {
   /** Disabled versions, which the host must reject and still recognize. */
   readonly refuse: readonly number[];
   readonly issuedAt: number;
+  /** The last revision that the host has proven, or 0. */
   readonly ackedRevision: number;
-  /** `null` until the host has proven the secret, and again after it has rejoined or dropped the secret. */
+  /**
+   * When the host last proved a revision. `null` until its first proof, and again when it is assigned the secret after
+   * it has rejoined or dropped the secret.
+   */
   readonly ackedAt: number | null;
 }
 
@@ -30,13 +41,13 @@ export interface StoredAssignment {
   readonly assignment: Readable<AssignmentRecord>;
 }
 
-/** All assignments of one host. The master key comes first. */
+/** Returns all assignments of one host, with the master key first and the others sorted by secret. */
 export async function findAssignments(db: Db, vault: Vault, host: string): Promise<StoredAssignment[]> {
   const rows = await db.selectFrom('assignments').selectAll().where('host', '=', host).execute();
   return rows.map((row) => open(vault, row)).sort(masterFirst);
 }
 
-/** The assignments of all hosts, by host. */
+/** Returns the assignments of all hosts that match `filter`, by host, ordered as in `findAssignments`. */
 export async function listAllAssignments(
   db: Db,
   vault: Vault,
@@ -60,7 +71,7 @@ function masterFirst(a: StoredAssignment, b: StoredAssignment): number {
   return Number(b.secret === MASTER) - Number(a.secret === MASTER) || (a.secret < b.secret ? -1 : 1);
 }
 
-/** The assignments of one secret, by host: of all hosts, or only of `hosts`. */
+/** Returns the assignments of one secret, by host: of all hosts, or only of `hosts`. */
 export async function listAssignments(
   db: Db,
   vault: Vault,
@@ -86,15 +97,15 @@ export interface NewRevision
   extends Pick<AssignmentRecord, 'host' | 'secret' | 'epoch' | 'accept' | 'send' | 'issuedAt'> {
   readonly refuse?: readonly number[];
   readonly before: Readable<AssignmentRecord> | undefined;
-  /** How many revisions after `before` the host already has. */
+  /** How many revision numbers to skip, because the host already has that many revisions after `before`. */
   readonly skips?: number;
-  /** The earlier proofs say nothing about what the host has now. */
+  /** Resets `ackedAt`, because earlier proofs say nothing about what the host has now. */
   readonly startsOver?: boolean;
 }
 
 /**
- * Gives each host a revision above all its earlier ones for this secret, even if the host was removed and added again.
- * A rollback is therefore a new revision, and a replayed delivery is never applied.
+ * Stores each assignment with a revision above all the host's earlier ones for this secret, even if the host was
+ * removed and added again. A rollback is therefore a new revision, and a replayed delivery is never applied.
  */
 export async function issueRevisions(tx: Tx, vault: Vault, revisions: readonly NewRevision[]): Promise<void> {
   const first = revisions.find(({ before }) => before === undefined);
@@ -112,7 +123,9 @@ export async function issueRevisions(tx: Tx, vault: Vault, revisions: readonly N
   );
 }
 
-/** Read the current rows in the same transaction. */
+/**
+ * Inserts or replaces these assignments as given. The caller must have read the current rows in the same transaction.
+ */
 export async function writeAssignments(tx: Tx, vault: Vault, assignments: readonly AssignmentRecord[]): Promise<void> {
   const rows = assignments.map((assignment) => encode(vault, assignment));
   await upsertRows(tx, 'assignments', ['host', 'secret'], rows);

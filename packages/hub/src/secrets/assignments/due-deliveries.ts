@@ -1,4 +1,10 @@
-/** Deliveries that are due. They are computed for each response and not queued, so a lost response loses nothing. */
+/**
+ * Builds the deliveries for a heartbeat response. A delivery carries an assignment (the versions of a secret that a
+ * host should accept and send, with their values), encrypted to the host's pinned key. It is due while the host reports
+ * an older revision than the hub has issued.
+ *
+ * Deliveries are computed for each response and are not queued, so a lost response loses nothing.
+ */
 
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { versionRulesOf } from '@rollcall/core/internal/secret-kinds';
@@ -26,9 +32,14 @@ const NONE: readonly never[] = [];
 
 type DeliveryHub = WithholdingHub & Pick<Hub, 'hubKey' | 'random'>;
 
-/** Every response has this field. */
+/** The JSON fragment for an empty list of deliveries. Every heartbeat response must contain the field. */
 export const NO_DELIVERIES = ',"deliveries":[]';
 
+/**
+ * Returns the `deliveries` field of a heartbeat response, as a JSON fragment or a promise of one. If preparing the
+ * deliveries fails, logs that and returns an empty list, so that a later heartbeat retries. Fails with `unavailable` if
+ * the host's pinned key is damaged.
+ */
 export function sendDeliveries(hub: Using<'evidence' | 'keys'>, heartbeat: ReceivedHeartbeat): Part {
   const { entry } = heartbeat.sender;
   const { held } = heartbeat.body;
@@ -52,6 +63,7 @@ export function sendDeliveries(hub: Using<'evidence' | 'keys'>, heartbeat: Recei
   );
 }
 
+/** Returns whether the credential with which the host authenticated allows it to receive deliveries. */
 function getsDeliveries({ secrets }: Caches, { sender: { entry, version, hostToken } }: ReceivedHeartbeat): boolean {
   const other = hostToken === null ? 'none' : 'random';
   return mayGetDeliveries(
@@ -67,8 +79,9 @@ function postponeDeliveries(hub: Basics, entry: HostTrust, error: unknown): stri
 }
 
 /**
- * `held`: the revision of each secret that the host reports. `only`: the secrets to deliver. Deliveries are encrypted
- * to this host's pinned key. Rejects if that key is needed and the database does not answer.
+ * Returns the host's due deliveries, encrypted to its pinned key. `held` contains the revision of each secret that the
+ * host reports, and `only` restricts the secrets. Rejects if the pinned key is damaged, or if it must be read and the
+ * database does not respond.
  */
 export async function dueDeliveries(
   hub: DeliveryHub,
@@ -90,7 +103,10 @@ export async function dueDeliveries(
 
 type Due = AssignmentEntry & { readonly wanted: AssignmentRecord };
 
-/** Also frees cached deliveries that the host has applied, because each is larger than the rest of its entry. */
+/**
+ * Returns the assignments that the host lacks and may receive. Also frees the expired cached deliveries of the other
+ * assignments, because each is larger than the rest of its entry.
+ */
 function listDue(
   hub: DeliveryHub,
   entry: HostTrust,
@@ -115,15 +131,21 @@ function isDeliverable(hub: DeliveryHub, { id }: HostTrust, wanted: AssignmentRe
   return !hasRevokedToken(hub, wanted) && (wanted.accept.length === 0 || !wouldMisread(hub, id, wanted.secret));
 }
 
-/** An assignment in a restored database can contain a token that was disabled since. */
+/**
+ * Returns whether the assignment contains a token that the trust record rejects. An assignment in a restored database
+ * can contain a token that was disabled after the backup.
+ */
 function hasRevokedToken({ secrets }: DeliveryHub, { secret, accept }: AssignmentRecord): boolean {
   if (!versionRulesOf(secret).isShared) return false;
-  // Checked first, because asking the trust record takes a digest of each version.
+  // Try this cheap check first, because querying the trust record computes a digest of each version.
   if (accept.every((version) => secrets.accepts(secret).includes(version))) return false;
   return secrets.refused(secret).some((version) => accept.includes(version));
 }
 
-/** The hub encrypts an assignment again at most once a minute. */
+/**
+ * Returns the cached delivery if it is still valid for this host, or `undefined`. The cache lets the hub encrypt an
+ * unchanged assignment at most once a minute.
+ */
 function reusable(hub: DeliveryHub, entry: HostTrust, assignment: AssignmentEntry): Envelope | undefined {
   const ready = assignment.delivery;
   const isReady = ready !== null && ready.incarnation === entry.incarnation && ready.recipient === entry.pinFingerprint;
@@ -132,7 +154,9 @@ function reusable(hub: DeliveryHub, entry: HostTrust, assignment: AssignmentEntr
   return isReady && isSigned && hub.clock.monotonic() - ready.sealedAt < limits.resealMs ? ready.sealed : undefined;
 }
 
-/** Returns `undefined` if a value is unreadable, so that other deliveries can proceed. */
+/**
+ * Encrypts and caches a delivery. Returns `undefined` if a value is unreadable, so that other deliveries can proceed.
+ */
 function sealAndCache(
   hub: DeliveryHub,
   entry: HostTrust,
@@ -167,7 +191,10 @@ function seal(hub: DeliveryHub, entry: HostTrust, wanted: AssignmentRecord, reci
   return sealDelivery({ host: entry.id, assignment, recipient, hubKey: hub.hubKey, random: hub.random });
 }
 
-/** Throws `store_unreadable`, because programs would lose their list of keys. */
+/**
+ * Returns the fields that tell the agent that the secret is a key, and how programs list its versions. Throws
+ * `store_unreadable` if the declaration is damaged, because programs would otherwise lose their list of keys.
+ */
 function describeKey({ secrets }: DeliveryHub, secret: string): Pick<Assignment, 'isKey' | 'list' | 'mayEncrypt'> {
   const declared = secrets.declaration(secret);
   if (declared.isUnreadable)
@@ -177,7 +204,10 @@ function describeKey({ secrets }: DeliveryHub, secret: string): Pick<Assignment,
   return { isKey: true, mayEncrypt, ...(declared.keyList && { list: declared.keyList }) };
 }
 
-/** Omits destroyed versions, because the rotation that needed proof of their rejection has ended. */
+/**
+ * Returns the disabled versions that the host must recognize and reject, with their values. Omits destroyed versions,
+ * because the rotation that needed proof of their rejection has finished.
+ */
 function refusedBy({ secrets }: DeliveryHub, { secret, refuse }: AssignmentRecord): Partial<Assignment> {
   const named = refuse.flatMap((version) => {
     const found = readOrUnreadable(() => secrets.read(secret, version));
@@ -186,10 +216,16 @@ function refusedBy({ secrets }: DeliveryHub, { secret, refuse }: AssignmentRecor
   return named.length === 0 ? {} : ({ refuse: named } as Partial<Assignment>);
 }
 
-/** By the value of a master key version. Computing one is a tenth of the cost of a rotation, if done for each host. */
+/**
+ * Caches the public single sign-on key of each master key version. Computing it for every host would account for a
+ * tenth of the cost of a rotation.
+ */
 const ssoKeys = new WeakMap<SecretBytes, Uint8Array>();
 
-/** The host's own derived keys and the public half of the fleet's single sign-on key, never the master key. */
+/**
+ * Returns what a host receives in place of the master key: its own derived keys, and the fleet's public single sign-on
+ * key.
+ */
 function hostKeys({ secrets }: DeliveryHub, { id, incarnation }: HostTrust, version: number) {
   const source = secrets.masterKey(version);
   const { value } = secrets.read(MASTER, version);

@@ -1,4 +1,11 @@
-/** Finds hosts that have applied a later assignment of a shared token than the hub knows, as after a restore. */
+/**
+ * Finds hosts that are ahead: they report a later assignment of a shared token than the hub knows, usually because the
+ * hub was restored from a backup. Rotations and deliveries check this, so that they do not overwrite the hosts' newer
+ * tokens.
+ *
+ * The restore gap consists of the hosts that are ahead, and those that have not reported since the restore. A host has
+ * a lost switch if it is ahead only because it switched in the running rotation, which the hub can safely repeat.
+ */
 import { limits } from '@rollcall/core/limits';
 import {
   classifyAssignment,
@@ -28,8 +35,11 @@ export type AheadHub = Pick<Hub, 'clock' | 'registry' | 'reports' | 'secrets'>;
 export type GapHub = AheadHub & Pick<Hub, 'epoch' | 'trust'>;
 
 /**
- * Compares again, because the hub may have issued or loaded a later assignment since the host's report. Includes
- * unverified reports while their master key version is accepted, because a restored hub may not know a host's certificate.
+ * Returns the host's reports that are still ahead of the hub's assignments, or none if the host is not active. Compares
+ * them again, because the hub may have issued or loaded a later assignment since the host reported.
+ *
+ * A report that is not backed (see `isBacked`) counts as long as its master key version is accepted, because a restored
+ * hub may not know the host's certificate.
  */
 export function reportsAhead(
   { reports, secrets }: ReportHub,
@@ -48,7 +58,10 @@ export function reportsAhead(
   });
 }
 
-/** A host returns the tokens of a revision only once, so they stay in its later reports of that revision. */
+/**
+ * Returns `ahead` with the tokens that the host sent back to the hub in an earlier report of the same revision. A host
+ * sends the tokens of a revision only once.
+ */
 export function keepReturned(ahead: HostReport['ahead'], last: HostReport): HostReport['ahead'] {
   if (ahead === undefined) return undefined;
   const known = new Map(last.ahead?.map((held) => [held.secret, held]));
@@ -58,19 +71,23 @@ export function keepReturned(ahead: HostReport['ahead'], last: HostReport): Host
   });
 }
 
-/** Whether the host has backed its claim with its certificate or its host key. The master key gives neither. */
+/**
+ * Returns whether the host has backed its claim with its certificate or its host key. An attacker who has only the
+ * master key can do neither.
+ */
 export function isBacked({ verified, returned }: AheadReport): boolean {
   return verified || returned !== undefined;
 }
 
-/** Whether the host is ahead, other than by its switch in this rotation. */
+/** Returns whether the host is ahead for this secret, other than by a lost switch in the `running` rotation. */
 export function isAheadOfRotation(hub: ReportHub, entry: HostTrust, secret: string, running: Rotation | null): boolean {
   return reportsAhead(hub, entry, running).some((report) => report.secret === secret && report.standing === 'ahead');
 }
 
 /**
- * The revision of a host whose switch was lost, if a restore has moved the rotation back to accept. That revision accepts
- * both versions too, so its probes and reloads count. The host never returns to the revision that the hub knows.
+ * Returns the host's revision if a restore has moved the rotation back to accept after the host had switched, and
+ * otherwise `undefined`. That revision also accepts both versions, so its probes and reloads count as evidence. The
+ * host never returns to the revision that the hub knows.
  */
 export function lostSwitchOf(hub: ReportHub, entry: HostTrust, rotation: Rotation | null): number | undefined {
   if (rotation?.phase !== 'accept') return undefined;
@@ -78,7 +95,8 @@ export function lostSwitchOf(hub: ReportHub, entry: HostTrust, rotation: Rotatio
   if (report.ahead === undefined) return undefined;
   const ahead = reportsAhead(hub, entry, rotation).find(({ secret }) => secret === rotation.secret);
   if (ahead?.standing !== 'lost_switch') return undefined;
-  // The master key is enough to claim that a host is ahead. So the host's own report must show the new token in a file.
+  // Anyone with the master key can claim that a host is ahead, so the host's own report must also show the new token in
+  // a file.
   const isConfirmed = report.tokenFiles.some(
     ({ secret, holds, reloadedRevision }) =>
       secret === rotation.secret && holds === rotation.to && reloadedRevision === ahead.revision,
@@ -86,7 +104,7 @@ export function lostSwitchOf(hub: ReportHub, entry: HostTrust, rotation: Rotatio
   return isConfirmed ? ahead.revision : undefined;
 }
 
-/** The sorted hosts by secret. */
+/** Returns, for each secret, the sorted ids of the hosts that are ahead. Secrets without such hosts are omitted. */
 export async function listHostsAhead(hub: AheadHub): Promise<ReadonlyMap<string, string[]>> {
   const bySecret = new Map<string, string[]>();
   await inSlices(hub.clock, hub.registry.cached(), (entry) => {
@@ -100,17 +118,26 @@ export async function listHostsAhead(hub: AheadHub): Promise<ReadonlyMap<string,
   return bySecret;
 }
 
-/** Offline hosts count, or the first host to reach a restarted hub would be a majority. */
+/**
+ * Returns whether the host is active and is assigned the token. Offline hosts count too, because otherwise the first
+ * host to reach a restarted hub would be a majority.
+ */
 export function isHolder(entry: HostTrust, secret: string): boolean {
   return entry.status === 'active' && hasToken(entry, secret);
 }
 
-/** A restore restarts the hub, and no restored row sets `seenMonotonic`. */
+/**
+ * Returns whether the running hub has received a heartbeat from the host, with its strongest credential. That heartbeat
+ * is newer than any restore, because a restore restarts the hub, and no restored row sets `seenMonotonic`.
+ */
 export function wasHeard({ seenMonotonic, strongestSeenMonotonic }: HostEntry): boolean {
   return seenMonotonic !== null && strongestSeenMonotonic !== null;
 }
 
-/** Why the hub does not know this host's tokens. The gap ends with the host's first assignment after the restore. */
+/**
+ * Returns why the hub does not know which tokens this host has (`ahead` or `unreported`), or `null` if the host is not
+ * in the restore gap. Once the restore is accepted, a host leaves the gap with its first new assignment.
+ */
 export function gapOf(
   hub: GapHub,
   entry: HostEntry,
@@ -127,7 +154,10 @@ export function gapOf(
   return isUnknown ? 'unreported' : null;
 }
 
-/** The hosts that can report versions which a restore has lost. Leaves out those that have joined since, and still wait for the token. */
+/**
+ * Returns the hosts that could report versions that a restore has lost. Omits hosts that have joined since then and are
+ * still waiting for the token.
+ */
 export async function listInformedHolders(hub: AheadHub, secret: string): Promise<HostTrust[]> {
   const holders: HostTrust[] = [];
   let lostEpoch: number | undefined;
@@ -143,7 +173,10 @@ export async function listInformedHolders(hub: AheadHub, secret: string): Promis
   });
 }
 
-/** Counts only backed claims, or the master key alone would make a majority. */
+/**
+ * Returns whether most of the hosts from `listInformedHolders` are ahead. Counts only backed claims, because otherwise
+ * an attacker with the master key could fake a majority.
+ */
 export async function isMajorityAhead(hub: AheadHub, secret: string): Promise<boolean> {
   const holders = await listInformedHolders(hub, secret);
   let ahead = 0;
@@ -153,6 +186,7 @@ export async function isMajorityAhead(hub: AheadHub, secret: string): Promise<bo
   return isMajority(ahead, holders.length);
 }
 
+/** Returns the hosts that are ahead and whether they are a majority, for API responses, or `{}` if there are none. */
 export async function showHostsAhead(
   hub: AheadHub,
   secret: string,
@@ -161,7 +195,7 @@ export async function showHostsAhead(
   return ahead === undefined ? {} : { ahead, isMajorityAhead: await isMajorityAhead(hub, secret) };
 }
 
-/** For the audit record of a step that replaces the assignments of these hosts. */
+/** Returns the audit details for a step that replaces the assignments of these hosts, which are ahead. */
 export function describeAhead(hosts: readonly string[]): AuditDetails {
   return hosts.length === 0
     ? {}
@@ -169,8 +203,11 @@ export function describeAhead(hosts: readonly string[]): AuditDetails {
 }
 
 /**
- * Stores a destroyed version above every number that hosts may know, so that no later version reuses one. Call before
- * issuing assignments, because the hosts are then no longer ahead. Also marks the versions that hosts have left.
+ * Prevents later versions from reusing a number that hosts may know from before a restore, by storing a destroyed
+ * version with the highest such number. Also marks the earlier versions as possibly leaked, because the hub does not
+ * know why hosts left them. `adopted` lists the versions that are being adopted from hosts.
+ *
+ * Call this before issuing assignments, because the hosts are no longer ahead afterwards.
  */
 export async function reserveLostNumbers(
   hub: Using<'evidence'>,

@@ -1,5 +1,7 @@
 /**
- * Tells hosts which versions of a secret to accept and which one to send. Both follow from the phase of its rotation.
+ * Computes and stores assignments, which tell each host which versions of a secret to accept and which one to send.
+ * Both follow from the phase of the secret's rotation, and from whether the host has switched to the new version. Each
+ * change creates a new revision, which `due-deliveries.ts` delivers in the host's heartbeat responses.
  */
 
 import { RollcallError } from '@rollcall/core/errors';
@@ -35,23 +37,27 @@ type IssuingHub = Pick<Hub, 'vault' | 'clock' | 'epoch' | 'trust'> &
 export interface IssueOptions {
   /** Hosts that switch now. Hosts that switched before stay switched. */
   readonly switches?: readonly string[];
-  /** Hosts that return now in the rollback of a cutover. The others keep the new version until its set commands have run. */
+  /**
+   * Hosts that return to the old version now, in the rollback of a cutover. The other hosts keep the new version until
+   * the cutover's set commands have run.
+   */
   readonly returns?: readonly string[];
   /** Issue a revision even if nothing changes, because the host may have lost its state. */
   readonly always?: boolean;
-  /** The hosts have a new key, and may be other machines. */
+  /** The hosts have just joined with a new key and may be different machines, so their earlier proofs do not count. */
   readonly hasJoined?: boolean;
   /** The version that this transaction enables. The trust record rejects it until the commit. */
   readonly enables?: number;
   /** The issuer has tested the new version of the running rotation. */
   readonly isTested?: boolean;
-  /** Writes nothing. */
+  /** Only report whether anything would change, and write nothing. */
   readonly isDryRun?: boolean | undefined;
 }
 
 /**
- * Issues a new revision to each of these hosts whose assignment changes. Returns whether any changed. No host gets a
- * shared token that the trust record rejects.
+ * Issues a new revision to each of these hosts whose assignment changes, and returns whether there was any. No host is
+ * assigned a shared token that the trust record rejects. Throws `secret_unknown`, or `master_missing` for the master
+ * key, if there is no current version.
  */
 export async function issueAssignments(
   hub: IssuingHub,
@@ -100,7 +106,9 @@ export async function issueAssignments(
     const before = assignments.get(host);
     const hadSwitched = rotation !== null && typeof before === 'object' && before.send === rotation.to;
     const switched = !hasReturned && (hadSwitched || switchesAll || switching.has(host));
-    // The other system has probably disabled the hub's old version, so such a host keeps its own until the new one works.
+    // If another system, such as a database, verifies the secret and the host may be ahead after a restore, that system
+    // has probably disabled the hub's old version. The host therefore keeps its own version until the new one is
+    // tested, and then switches to it directly.
     const skipsOld = isCheckedElsewhere && mayBeAhead(hub, before);
     if (skipsOld && lacksTestedVersion) return [];
     const isEarly = isCheckedElsewhere && rotation?.phase === 'accept' && (skipsOld || hadSwitched);
@@ -118,7 +126,10 @@ export async function issueAssignments(
   return revisions.length > 0;
 }
 
-/** A host that is ahead ignores the revisions that it has passed, and its probes and reloads would count for them. */
+/**
+ * Returns how many revisions the host is ahead of `before`. The next revision must skip them, because the host ignores
+ * revisions that it has passed, and its earlier probes and reloads would wrongly count for them.
+ */
 function lostRevisions({ registry, reports }: IssuingHub, before: NewRevision['before']): number {
   if (typeof before !== 'object') return 0;
   const { host, secret } = before;
@@ -134,7 +145,7 @@ function mayBeAhead(hub: IssuingHub, before: NewRevision['before']): boolean {
   return lostRevisions(hub, before) > 0 || before.epoch < (report?.predatesEpoch ?? 0);
 }
 
-/** Issues assignments for all secrets of a host that joins or is resumed, except those that it `keeps`. */
+/** Issues a new revision of every secret of a host that joins or is resumed, except those for which `keeps` is true. */
 export async function issueAllAssignments(
   hub: IssuingHub,
   tx: Tx,
@@ -147,8 +158,8 @@ export async function issueAllAssignments(
 }
 
 /**
- * Withdraws the token from hosts that are no longer participants. They get an empty assignment, because deleting the
- * row would not make them drop the token. `hosts` limits which hosts are checked.
+ * Withdraws the token from hosts that are no longer its participants. They receive an empty assignment, because
+ * deleting the row would not make them drop the token. `hosts` limits which hosts are checked.
  */
 export async function withdrawToken(hub: IssuingHub, tx: Tx, secret: string, hosts?: readonly string[]): Promise<void> {
   const members = await readMembership(tx, hub.vault, secret);
@@ -163,7 +174,10 @@ export async function withdrawToken(hub: IssuingHub, tx: Tx, secret: string, hos
   await issueRevisions(tx, hub.vault, revisions);
 }
 
-/** In a restored database, the old token may be one that was disabled since. Hosts must not start to accept it again. */
+/**
+ * Returns whether the trust record rejects the rotation's old version, but not the version that will remain. In a
+ * restored database, the old version may have been disabled after the backup, and hosts must not accept it again.
+ */
 function replacesRevoked(rotation: Rotation, refused: readonly number[]): boolean {
   return refused.includes(rotation.from) && !refused.includes(stayingVersion(rotation));
 }

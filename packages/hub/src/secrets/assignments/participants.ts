@@ -1,4 +1,8 @@
-/** The participants of a shared token: hosts, groups of hosts, and declared callers. Only this file resolves groups. */
+/**
+ * Stores and resolves the participants of a shared token, that is, who uses it. A stored participant is a host id, a
+ * group of hosts (`pool:NAME`, or `*` for all hosts), or a declared caller without an agent (`caller:NAME`). Only this
+ * file resolves groups to hosts. Functions that verify rows throw `store_unreadable` for a damaged one.
+ */
 import { RollcallError } from '@rollcall/core/errors';
 import { ALL_HOSTS, CALLER_PREFIX, POOL_PREFIX, parseParticipant, poolNamedBy } from '@rollcall/core/keys';
 import { inBatches } from '../../database/batches.ts';
@@ -15,19 +19,22 @@ export const ANY_HOST = '*';
 
 /** Which hosts and callers use a shared token. */
 export interface Membership {
-  /** Includes hosts that are added later. */
+  /** Whether every host has the token, including hosts that are added later. */
   readonly hasEveryHost: boolean;
   has(host: string): boolean;
-  /** The participant that names this host: itself, or else its pool. `undefined` if only `all` includes it. */
+  /**
+   * Returns the participant that includes this host: its own id, or else its pool. `undefined` if neither is listed.
+   */
   nameOf(host: { readonly id: string; readonly pool: string | null }): string | undefined;
-  /** As `caller:NAME`; sorted. */
+  /** The declared callers as `caller:NAME`, sorted. */
   readonly callers: readonly string[];
-  /** Whether this participant still has the token. For a group, one of its hosts is enough. */
+  /** Returns whether this participant still has the token. For `*`, it is enough that any host or pool is listed. */
   overlaps(participant: string): boolean;
 }
 
 const isCaller = (participant: string): boolean => participant.startsWith(CALLER_PREFIX);
 
+/** Reads the participants of a secret, and resolves its pools to their current members. */
 export async function readMembership(db: Db, vault: Vault, secret: string): Promise<Membership> {
   const participants = new Set(await listParticipants(db, vault, secret));
   const callers = [...participants].filter(isCaller);
@@ -38,7 +45,10 @@ export async function readMembership(db: Db, vault: Vault, secret: string): Prom
   return { hasEveryHost, has, nameOf: namesIn(participants), callers, overlaps };
 }
 
-/** Like `readMembership`, for a sample: it verifies only the rows that concern these hosts, and takes their pools from the cache. */
+/**
+ * Like `readMembership`, but only for a sample of hosts. Reads only the rows that can concern these hosts, and uses the
+ * pools given in `hosts` instead of reading pool members.
+ */
 export async function readMembershipOf(
   db: Db,
   vault: Vault,
@@ -73,8 +83,8 @@ export function includesHost(participants: ReadonlySet<string>, host: string, po
 }
 
 /**
- * The tokens for which a host may lack an assignment: those of its groups, and those that name it and have none.
- * Only for metrics, because it does not verify the rows.
+ * Returns a function that lists the tokens for which a host may lack an assignment: the tokens of its groups, and those
+ * that list the host by id but have no assignment for it. Use it only for metrics, because it does not verify the rows.
  */
 export async function readPossiblyUnassigned(db: Db): Promise<(host: string, pool: string | null) => Set<string>> {
   const rows = await db
@@ -106,11 +116,12 @@ export function toStoredParticipant(text: string): string {
   return participant === ALL_HOSTS ? ANY_HOST : participant;
 }
 
+/** Converts a stored participant to the form that operators see, in which `*` is `all`. */
 export function showParticipant(stored: string): string {
   return stored === ANY_HOST ? ALL_HOSTS : stored;
 }
 
-/** Host ids, `pool:NAME`, `caller:NAME` or `*`; sorted. */
+/** Returns the stored participants of a secret, sorted: host ids, `pool:NAME`, `caller:NAME` or `*`. */
 export const listParticipants: KeyedReader<string[]> = keyedReader(
   compileOnce((db, secrets: readonly string[]) =>
     db.selectFrom('participants').selectAll().where('secret', 'in', secrets).orderBy('participant'),
@@ -119,7 +130,10 @@ export const listParticipants: KeyedReader<string[]> = keyedReader(
   (rows, vault) => rows.map((row) => openRow<ParticipantsTable>(vault, 'participants', row).participant),
 );
 
-/** The names of the shared tokens that a host or `pool:NAME` has. Without `host`: those that a new host gets. */
+/**
+ * Returns the sorted names of the shared tokens of a host or `pool:NAME`. Without `host`, returns the tokens that are
+ * assigned to all hosts.
+ */
 export async function listTokensOf(db: Db, vault: Vault, host = ANY_HOST): Promise<string[]> {
   const member = host === ANY_HOST ? undefined : await findMember(db, vault, host);
   const pool = member?.state === 'member' ? [POOL_PREFIX + member.pool] : [];
@@ -132,7 +146,11 @@ export async function listTokensOf(db: Db, vault: Vault, host = ANY_HOST): Promi
   return [...new Set(rows.map((row) => openRow<ParticipantsTable>(vault, 'participants', row).secret))];
 }
 
-/** Returns the registered hosts that these participants stand for. */
+/**
+ * Adds participants to a secret, ignoring those that it already has, and returns the ids of the hosts that they stand
+ * for. Throws if a host (`host_unknown`) or a pool does not exist, and `malformed_participant` for `*` if a host has
+ * the id `all`.
+ */
 export async function addMembers(tx: Tx, vault: Vault, secret: string, added: readonly string[]): Promise<string[]> {
   for (const participant of added) {
     await assertExists(tx, vault, participant);
@@ -167,7 +185,7 @@ async function isRegistered(tx: Tx, vault: Vault, id: string): Promise<boolean> 
   return host !== undefined && host.status !== 'removed';
 }
 
-/** Returns `false` if there was no such participant. */
+/** Deletes a participant of a secret. Returns `false` if there was no such participant. */
 export async function removeParticipant(tx: Tx, secret: string, participant: string): Promise<boolean> {
   const { numDeletedRows } = await tx
     .deleteFrom('participants')

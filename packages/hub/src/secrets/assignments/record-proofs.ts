@@ -1,4 +1,8 @@
-/** Records that a host has shown its assigned versions. Only this proof by use advances a rotation. */
+/**
+ * Records proofs from heartbeats. A host proves an assignment by reporting its revision and using the version that the
+ * assignment tells it to send. A rotation advances only on such proof, and never because a delivery was sent. Proofs
+ * that arrive at the same time are written in one shared transaction.
+ */
 
 import type { AuthMethod } from '@rollcall/core/auth-methods';
 import { RollcallError } from '@rollcall/core/errors';
@@ -31,7 +35,10 @@ export interface Proofs {
 
 type Deps = Caches & Partial<Pick<Hub, 'wakeups'>>;
 
-/** `onlyAssignments`: the changes of the transaction, unless it wrote a host's own row too. */
+/**
+ * The result of writing one proof. `postponed` means that it must be submitted again. `onlyAssignments` is the range of
+ * changes that the transaction made, and is absent if the transaction also wrote a row in `hosts`.
+ */
 type Written = 'postponed' | { onlyAssignments?: ChangeSpan };
 
 /** How long a proof may wait for others to share its transaction. */
@@ -39,7 +46,7 @@ export const GATHER_MS = 100;
 
 const NONE: Proofs['revisions'] = [];
 
-/** `undefined`: the heartbeat proves nothing new. */
+/** Returns what the heartbeat proves, or `undefined` if it proves nothing new. */
 function proofsOf({ sender, body }: ReceivedHeartbeat): Proofs | undefined {
   const { entry, version, tokens, incarnation } = sender;
   let revisions: Proofs['revisions'] = NONE;
@@ -57,6 +64,7 @@ function proofsOf({ sender, body }: ReceivedHeartbeat): Proofs | undefined {
   return { host: entry.id, authMethod: sender.authMethod, incarnation, version, revisions };
 }
 
+/** Stores what the heartbeat proves, if that is anything new. Throws like `writeProofs`. */
 export async function recordProofs(hub: Deps, heartbeat: ReceivedHeartbeat): Promise<void> {
   const proofs = proofsOf(heartbeat);
   if (proofs !== undefined) await writeProofs(hub, proofs);
@@ -64,7 +72,12 @@ export async function recordProofs(hub: Deps, heartbeat: ReceivedHeartbeat): Pro
 
 const queues = new WeakMap<Basics, (proofs: Proofs) => Promise<Written>>();
 
-/** During a rotation, all hosts send a proof within one interval, so concurrent proofs share a transaction. */
+/**
+ * Stores one host's proofs with their audit records, and updates the registry cache. Ignores them if the host has
+ * rejoined or lost access meanwhile. Throws `host_unknown` or `store_unreadable`.
+ *
+ * Concurrent proofs share a transaction, because during a rotation all hosts send one within a heartbeat interval.
+ */
 export async function writeProofs(hub: Deps, proofs: Proofs): Promise<void> {
   const write =
     queues.get(hub) ??
@@ -81,12 +94,18 @@ export async function writeProofs(hub: Deps, proofs: Proofs): Promise<void> {
   if (hub.registry.size <= limits.nudgingHosts) hub.nudgeRotation();
 }
 
-/** A transaction costs far more than a proof in it, so wait while enough hosts to fill one are being woken. */
+/**
+ * Waits briefly for more proofs if enough hosts to fill a transaction are being woken. A transaction costs far more
+ * than one proof in it.
+ */
 function gather({ wakeups, clock }: Deps, full: AbortSignal): Promise<void> | undefined {
   return (wakeups?.pending ?? 0) >= limits.requestsPerTransaction ? clock.sleep(GATHER_MS, full) : undefined;
 }
 
-/** Takes one heartbeat of each host. A second one is postponed, because it must see the rows that the first writes. */
+/**
+ * Writes a batch of proofs, and returns the outcome of each. Processes only one heartbeat per host. A second one is
+ * postponed, because it must see the rows that the first one writes.
+ */
 async function writeAll(hub: Basics, tx: Tx, all: readonly Proofs[]) {
   const at = hub.clock.now();
   const ids = all.map(({ host }) => host);
@@ -125,7 +144,7 @@ interface Stored {
   readonly at: number;
 }
 
-/** Adds nothing if it throws. */
+/** Appends the rows to write for one host's proofs to `rows`. Appends nothing if it throws. */
 function addRows(rows: Rows, proofs: Proofs, { host, assignments = [], at }: Stored): void {
   if (host === 'unreadable') throw new RollcallError('store_unreadable', { table: 'hosts', row: proofs.host });
   if (host === undefined || host.status === 'removed') throw new RollcallError('host_unknown', { host: proofs.host });
@@ -135,7 +154,7 @@ function addRows(rows: Rows, proofs: Proofs, { host, assignments = [], at }: Sto
   const proven = provenAssignments(proofs, assignments);
   const rises = version !== null && (host.proven_version === null || version > host.proven_version);
   if (rises || (version !== null && host.former_incarnation_until !== null)) {
-    // The first proof of the new incarnation ends the former one.
+    // The first proof from the new incarnation invalidates the former incarnation.
     rows.hosts.push({ ...host, former_incarnation_until: null, proven_version: rises ? version : host.proven_version });
   }
   const actor = { id: host.id, kind: 'host', authMethod, verified: true } as const;
@@ -149,7 +168,7 @@ function addRows(rows: Rows, proofs: Proofs, { host, assignments = [], at }: Sto
   if (rises && !proven.some(({ secret }) => secret === MASTER)) record({ secret: MASTER, version, revision: null });
 }
 
-/** Omits revisions that have been superseded. */
+/** Returns the stored assignments that the proofs confirm. Omits proofs of revisions that have been superseded. */
 function provenAssignments({ host, revisions }: Proofs, stored: readonly StoredAssignment[]): AssignmentRecord[] {
   return revisions.flatMap(({ secret, revision }) => {
     const assignment = findBySecret(stored, secret)?.assignment;

@@ -1,4 +1,8 @@
-/** A restored hub gives out no token of its backup while the fleet may use a later one. Every delivery passes this rule. */
+/**
+ * Prevents a hub that was restored from a backup from delivering a shared token while the fleet may already use a later
+ * one. Every delivery is checked here. A host is ahead if it reports a later assignment than the hub knows. While the
+ * restore is being recovered from, such hosts are the sign that the hub's tokens are outdated.
+ */
 import { HOSTS_RETURN_MS, hasElapsed } from '@rollcall/core/internal/signed-lists';
 import { holdsLaterVersions } from '@rollcall/core/internal/turnover';
 import { isMajority, type Revision, type Rotation } from '@rollcall/core/rotation';
@@ -17,25 +21,34 @@ export type WithholdingHub = GapHub & Pick<Hub, 'log' | 'revocations'>;
 
 type HeldVersions = NonNullable<KeyProofBody['held']>[number];
 
-/** Each search visits all hosts. */
+/** How long the result of `findHostAhead` is cached, because each search visits all hosts. */
 const SEARCH_KEPT_MS = 1_000;
 const searches = new WeakMap<
   WithholdingHub,
   Map<string, { readonly atMs: number; readonly hostAhead: HostEntry | undefined }>
 >();
 
-/** `held`: the revision that the host reports. */
+/**
+ * Returns whether the hub must not deliver the assignment `wanted` yet, because a restore may have made its tokens
+ * outdated. `held` is the revision that the host reports. The master key and withdrawals are never withheld.
+ */
 export function isWithheld(hub: WithholdingHub, wanted: AssignmentRecord, held: Revision | undefined): boolean {
   if (wanted.secret === MASTER || isDrop(wanted) || isKnownChange(wanted, held)) return false;
   return hub.revocations.recovery() !== undefined && mayBeOutdated(hub, wanted.secret);
 }
 
-/** Whether it changes tokens that the hub knows the host to have. Such a change must go out, because it may revoke one. */
+/**
+ * Returns whether the assignment changes tokens that the hub knows the host to have. Such a change must be delivered,
+ * because it may revoke a token.
+ */
 function isKnownChange({ epoch, ackedRevision, ackedAt }: AssignmentRecord, held: Revision | undefined): boolean {
   return held !== undefined && ackedAt !== null && (held.epoch === epoch || held.revision <= ackedRevision);
 }
 
-/** What a host has brought along when it joined after a restore, if that is later than its first assignment. */
+/**
+ * Returns the versions that a host already had when it joined after a restore, if they are later than its first
+ * assignment. Returns `undefined` otherwise, and also if the running rotation has a deadline.
+ */
 export function findLaterVersions(
   hub: Pick<Hub, 'secrets'>,
   { held: revisions, proofs = [], tokenFiles = [] }: HeartbeatBody,
@@ -50,30 +63,32 @@ export function findLaterVersions(
   const send = findBySecret(proofs, secret)?.version ?? file?.version;
   if (send == null) return undefined;
   const shown = [send, file?.alsoAccepts?.version ?? send];
-  // A missing old version shows the end of the running rotation, but only a token file lists all versions.
+  // If the host lacks the old version, the running rotation had already finished before the restore. Only a token file
+  // can show that, because only it lists all versions.
   const accept = file !== undefined && running !== null ? shown : [...wanted.accept, ...shown];
   const own = { secret, epoch: held.epoch, revision: held.revision, send, accept };
   const newest = Math.max(...shown);
-  // A rollback withdraws a version before it disables it.
+  // The host's newest version does not count if a rollback has withdrawn it, which happens before it is disabled.
   if (wanted.refuse.includes(newest)) return undefined;
-  // The hub has rolled that version back, or an operator has overwritten it.
-  const isPassed = hub.secrets
+  // Nor does it count if the hub has rolled it back, or an operator has overwritten it with a later version.
+  const isSuperseded = hub.secrets
     .versions(secret)
     .some(
       ({ version, state }) => version > newest || (version === newest && ['disabled', 'destroyed'].includes(state)),
     );
-  return !isPassed && holdsLaterVersions(own, wanted) ? own : undefined;
+  return !isSuperseded && holdsLaterVersions(own, wanted) ? own : undefined;
 }
 
 function runningOf({ secrets }: Pick<Hub, 'secrets'>, secret: string): Rotation | null {
   return secrets.retiring(secret) === null ? null : (secrets.rotation(secret) ?? null);
 }
 
-/** A deadline waits for no host. */
+/** Returns whether a rotation with a deadline is running. Such a rotation waits for no host. */
 function hasDeadline(running: Rotation | null): boolean {
   return running?.terms.deadlineMs != null;
 }
 
+/** Returns whether hosts may have a later version than the hub, and logs a warning when that becomes true. */
 function mayBeOutdated(hub: WithholdingHub, secret: string): boolean {
   const bySecret = searches.get(hub) ?? new Map<string, { atMs: number; hostAhead: HostEntry | undefined }>();
   searches.set(hub, bySecret);
@@ -92,7 +107,11 @@ function mayBeOutdated(hub: WithholdingHub, secret: string): boolean {
   return hostAhead !== undefined;
 }
 
-/** A host that is ahead, unless most hosts contradict it. Just after the restore, also a silent one if none has reported. */
+/**
+ * Returns a host because of which the secret is withheld, or `undefined`. That is a host that is ahead, unless most
+ * hosts agree with the hub. If no host is ahead and none agrees yet, it is a host that has not reported since the
+ * restore, until `HOSTS_RETURN_MS` after the restore was accepted.
+ */
 function findHostAhead(hub: WithholdingHub, secret: string): HostEntry | undefined {
   const running = runningOf(hub, secret);
   if (hasDeadline(running) && hub.trust.problem === null) return undefined;

@@ -1,4 +1,8 @@
-/** The one list of what depends on secrets: what hosts report, what they have left behind, issuers and verifier URLs. */
+/**
+ * Lists the dependents of secrets: the services, programs, stores and issuers that rely on them. The list combines what
+ * registered hosts report, orphans (stores and services that a host has left behind), and what is declared on the hub
+ * (issuers and verifier URLs). A store that another agent has taken over is not listed as an orphan.
+ */
 import {
   type Dependent,
   isSettledBy,
@@ -19,14 +23,14 @@ import { reportedDependents, reportedStores, toSuccessor } from './reported.ts';
 
 export type DependentsHub = Pick<Hub, 'clock' | 'registry' | 'reports' | 'secrets' | 'vault'>;
 
-/** Of one secret, or of all. */
+/** Returns the dependents of one secret, or of all secrets if `secret` is omitted. */
 export async function listDependents(hub: DependentsHub, db: Db, secret?: string): Promise<DependentRow[]> {
   return [...(await collect(hub, db, secret, () => true)), ...(await listDeclared(hub, db, secret))].map(
     toDependentRow,
   );
 }
 
-/** Includes what these hosts have left behind, if they are no longer registered. */
+/** Returns the dependents on these hosts, including the orphans of hosts that are no longer registered. */
 export async function listDependentsOfHosts(
   hub: DependentsHub,
   db: Db,
@@ -37,7 +41,10 @@ export async function listDependentsOfHosts(
   return all.filter(({ host }) => wanted.has(host)).map(toDependentRow);
 }
 
-/** Those that need an operator. Takes one pass over the hosts in memory, and a few statements. `visit` sees all. */
+/**
+ * Returns the dependents that need an operator. `visit` is called for every dependent, healthy or not. Costs one loop
+ * over the hosts in memory, and a few SQL statements.
+ */
 export async function listUnhealthyDependents(
   hub: DependentsHub,
   db: Db,
@@ -48,12 +55,15 @@ export async function listUnhealthyDependents(
   return all.filter(isUnhealthy).map(toDependentRow);
 }
 
-/** All stores of the secret, and its vanished services. */
+/** Returns all stores of the secret, and its services on hosts that have vanished. */
 export function listStoresAndOrphans(hub: DependentsHub, db: Db, secret: string): Promise<readonly Dependent[]> {
   return collect(hub, db, secret, () => false);
 }
 
-/** Reads the stores of every host, because any agent may have taken one over. */
+/**
+ * Returns the reported dependents and the orphans. Includes programs and services only for hosts that `withPrograms`
+ * selects, but the stores of every host, because any agent may have taken one over.
+ */
 async function collect(
   hub: DependentsHub,
   db: Db,
@@ -64,7 +74,7 @@ async function collect(
   await inSlices(hub.clock, hub.registry.cached(), (entry) => {
     reported.push(...(withPrograms(entry.id) ? reportedDependents : reportedStores)(hub, entry, secret));
   });
-  // Read second, so that a host which departs meanwhile is in one of the two lists.
+  // Read the orphans second, so that a host that departs meanwhile appears in at least one of the two lists.
   const all = withoutTakenOver([...reported, ...(await listOrphans(hub, db, secret))]);
   if (secret !== undefined) return all;
   const existing = new Set([...hub.secrets.tokens(), ...hub.secrets.unreadable()]);
@@ -91,12 +101,14 @@ async function listOrphans(hub: DependentsHub, db: Db, only: string | undefined)
   return found;
 }
 
+/** Returns the pool's rule for whether its vanished hosts stop a rotation. A damaged pool counts as `stop`. */
 export function ruleOfPool({ registry }: Pick<Hub, 'registry'>, name: string): PoolRule {
   const pool = registry.pools.get(name);
   if (pool === undefined) return 'deleted';
   return pool === 'unreadable' ? 'stop' : (pool.vanishedHosts ?? 'unset');
 }
 
+/** Converts a dependent to its API form, without the fields that only the hub uses. */
 export function toDependentRow({
   sinceMs,
   storeVersion: _version,

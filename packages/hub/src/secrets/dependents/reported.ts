@@ -1,4 +1,8 @@
-/** The dependents in the last report of a registered host. Reads only memory. */
+/**
+ * Derives a host's dependents (the services, programs and stores that rely on a secret) and their health from the
+ * host's last report. Reads only memory. If the host is suspended or offline, or has not reported since it rejoined,
+ * the health is `unknown`.
+ */
 
 import {
   type Condition,
@@ -19,7 +23,10 @@ import { storeOf } from '../evidence/orphan-records.ts';
 
 type Deps = Pick<Hub, 'clock' | 'reports'>;
 
-/** Another agent may have taken over a store that is `orphaned` here: only `listDependents` knows. */
+/**
+ * Returns the dependents in the host's last report, for one secret or for all. A store that is `orphaned` here may have
+ * been taken over by another agent, which only `listDependents` can tell.
+ */
 export function reportedDependents(hub: Deps, entry: HostEntry, secret?: string): Dependent[] {
   const report = hub.reports.last(entry.id)?.report;
   if (report === undefined) return [];
@@ -34,6 +41,9 @@ export function reportedDependents(hub: Deps, entry: HostEntry, secret?: string)
   ];
 }
 
+/**
+ * Returns the stores in the host's last report. A store is orphaned if the host is evicted or no longer has its secret.
+ */
 export function reportedStores(hub: Deps, entry: HostEntry, secret?: string): Dependent[] {
   const stores: Dependent[] = [];
   for (const file of hub.reports.last(entry.id)?.report.tokenFiles ?? []) {
@@ -48,12 +58,16 @@ export function reportedStores(hub: Deps, entry: HostEntry, secret?: string): De
   return stores;
 }
 
+/**
+ * Describes a registered host for `isSettledBy`, which decides whether its reports replace an earlier host's orphans.
+ */
 export function toSuccessor({ reports }: Deps, entry: HostEntry): Successor {
   const { id, status, inPoolSince, lastSeenAt, intervalMs } = entry;
   const reportedAtMs = reports.isDamaged(id) ? null : nullIfNever(lastSeenAt);
   return { isEvicted: status === 'evicted', joinedAtMs: inPoolSince, reportedAtMs, intervalMs };
 }
 
+/** Returns whether this host's agent still maintains its dependents of the secret. */
 function isAttended(entry: HostEntry, secret: string): boolean {
   return entry.status !== 'evicted' && hasToken(entry, secret);
 }
@@ -81,7 +95,7 @@ function listPrograms(
   }
   for (const file of files.values()) {
     const { secret, name, path, holds, store } = file;
-    // A key needs no probe.
+    // A program that receives a list of keys needs no probe, so it does not count as a service.
     const checksTokens = file.checksTokens === true && file.hasList === undefined;
     if (store !== undefined) continue;
     const condition: Condition =
@@ -102,6 +116,7 @@ function listPrograms(
   return found;
 }
 
+/** Returns the health of a token file, taking into account whether its programs have crashed or stopped. */
 function evaluateFile({ problem, cause, store, programs = [] }: TokenFileReport): Condition {
   const condition = evaluateTokenFile(problem, cause ?? store?.cause);
   const crashed = programs.filter(({ state }) => state === 'crashed');
@@ -114,7 +129,7 @@ function evaluateFile({ problem, cause, store, programs = [] }: TokenFileReport)
 
 type Silence = Pick<Dependent, 'problem' | 'sinceMs'>;
 
-/** Why the host's report says nothing about the present. */
+/** Returns why the host's last report may be outdated, or `undefined` if it is current. */
 function evaluateSilence({ clock, reports }: Deps, entry: HostEntry): Silence | undefined {
   const sinceMs = nullIfNever(entry.lastSeenAt);
   const because = (problem: string): Silence => ({ problem, ...(sinceMs !== null && { sinceMs }) });

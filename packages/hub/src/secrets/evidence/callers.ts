@@ -1,6 +1,10 @@
 /**
- * The record of a secret's callers: who has sent which version, and when. It reveals callers that went idle without
- * switching, which the quiet window alone would miss.
+ * Keeps the record of each secret's callers: which program has sent which version, and when. It reveals callers that
+ * became idle without switching to the new version. The quiet window (the time for which the old version must be
+ * unused) would miss those on its own.
+ *
+ * Each caller has a history of its calls. New calls are collected in memory, and merged into one database record per
+ * secret when it is flushed.
  */
 import { seenAt } from '@rollcall/core/internal/call-time';
 import {
@@ -38,18 +42,22 @@ export interface CallerRecord {
 }
 
 export interface Callers {
-  /** Records that a verifier has accepted this call. Changes only memory. Note calls without a `time` in their order. */
+  /** Records, in memory only, that a verifier accepted this call. Calls without a `time` must be passed in order. */
   note(secret: string, call: Call): void;
-  /** Lacks the calls that other replicas have not written yet. */
+  /** Returns the secret's record, including this replica's unwritten calls, but not those of other replicas. */
   of(from: Db, secret: string): Promise<CallerRecord>;
-  /** The last calls at services and issuers, newest first. */
+  /** Returns the most recent calls that services and issuers have reported, newest first. */
   recent(from: Db, secret: string): Promise<readonly Caller[]>;
-  /** Marks the callers whose machine has left. */
+  /** Marks the callers that `isGone` selects as gone, because their machine has left the fleet. */
   markGone(tx: Tx, secret: string, isGone: (history: History) => boolean): Promise<void>;
-  /** Call when the secret is deleted. */
+  /** Drops the secret's unwritten calls. Call it when the secret is deleted. */
   forget(secret: string): void;
-  /** Writes a caller of a retiring version at once, and other calls less often, because a busy service always has new ones. */
+  /**
+   * Writes the records that are due. A new caller of a version that is being retired is due immediately. Other calls
+   * are written less often, because a busy service always has new ones.
+   */
   flushIfDue(): Promise<void>;
+  /** Writes all unwritten calls. */
   flush(): Promise<void>;
 }
 
@@ -59,26 +67,30 @@ interface Deps extends SharedTables, NamingPods {
   readonly timingOf: (secret: string) => Timing;
 }
 
-/** A crash loses at most this much, and never so much of a short window that a steady caller seems to pause. */
+/**
+ * The longest time for which calls stay unwritten, and so the most that a crash loses. With a short quiet window, the
+ * hub writes `FLUSHES_PER_WINDOW` times per window, so that lost calls do not make a steady caller seem to pause.
+ */
 export const CALLERS_FLUSH_MS = 60_000;
 const FLUSHES_PER_WINDOW = 8;
 
 const records = keyedRecord<Omit<CallerRecord, 'histories'> & { readonly rhythms: readonly History[] }>('rhythms');
 
+/** Creates the hub's record of callers. A damaged stored record is treated as empty, and its loss is recorded. */
 export async function createCallers(deps: Deps): Promise<Callers> {
   const { db, vault, clock, secrets, reports, timingOf } = deps;
   const unwritten = new UnwrittenCallers<History>(
     (secret) => historyRule(() => secrets.rotation(secret), networkOf),
     (secret, histories) => reports.podNames(secret).histories(histories),
   );
-  /** Tells this process from other replicas, and from its own earlier runs. */
+  /** Distinguishes this process from other replicas, and from its own earlier runs. */
   const source = `hub ${clock.now()} ${clock.monotonic()}`;
   let position = 0;
   const dueAt = new Map<string, number>();
   const earlier = await followEarlierLists(deps, (secret, histories) => unwritten.note(secret, ...histories));
 
   let known = { untilMs: -Infinity, keys: new Set<string>() };
-  const isNews = (secret: string, call: Caller): boolean => {
+  const isNewCaller = (secret: string, call: Caller): boolean => {
     if (clock.monotonic() >= known.untilMs) known = { untilMs: clock.monotonic() + CALLERS_FLUSH_MS, keys: new Set() };
     const key = `${secret}\n${call.version}\n${historyKey(call)}`;
     if (known.keys.has(key)) return false;
@@ -97,21 +109,23 @@ export async function createCallers(deps: Deps): Promise<Callers> {
   const write = (tx: Tx, secret: string, { histories, ...loss }: CallerRecord): Promise<void> =>
     records.write(tx, vault, secret, { ...loss, rhythms: histories });
 
-  const keep = (secret: string, histories: readonly History[]): History[] => {
+  const dropExpired = (secret: string, histories: readonly History[]): History[] => {
     const rotation = secrets.rotation(secret);
     const nowMs = clock.now();
     return histories.filter((one) => {
       if (wasBehindIn(rotation, one)) return true;
-      // The hub notes its own callers only during a rotation. One that supersedes another still waits for them.
+      // A history without reports belongs to a caller of the hub itself, which is recorded only during a rotation. Keep
+      // it while the newest rotation is still planned, because one that supersedes another still waits for these
+      // callers.
       if (one.reports.length === 0) return rotation === undefined || rotation.phase === 'planned';
-      // Outlasts the longest wait for a next run.
+      // Keep a history for longer than a rotation would ever wait for the caller's next run.
       return nowMs - lastCallOf(one).atMs < 3 * Math.max(OVER_A_MONTH_MS, 4 * one.breakMs);
     });
   };
 
   const of: Callers['of'] = async (from, secret) => {
     const stored = await read(from, secret);
-    return { ...stored, histories: keep(secret, unwritten.addTo(secret, stored.histories)) };
+    return { ...stored, histories: dropExpired(secret, unwritten.addTo(secret, stored.histories)) };
   };
 
   const flush = (isDue?: (secret: string) => boolean): Promise<void> =>
@@ -121,7 +135,7 @@ export async function createCallers(deps: Deps): Promise<Callers> {
         // Another replica may have deleted the secret.
         if (!(await isStoredToken(tx, secret))) return;
         const stored = await read(tx, secret);
-        await write(tx, secret, { ...stored, histories: keep(secret, addTo(stored.histories)) });
+        await write(tx, secret, { ...stored, histories: dropExpired(secret, addTo(stored.histories)) });
         await earlier.delete(tx, secret);
       });
     }, isDue);
@@ -136,7 +150,8 @@ export async function createCallers(deps: Deps): Promise<Callers> {
     note(secret, call) {
       const timing = timingOf(secret);
       const retiring = secrets.retiring(secret);
-      // An issuer says itself which callers are behind, because the connections of one program can have both versions.
+      // An issuer reports itself which callers still use the old version, because the connections of one program can
+      // use both versions at once.
       const rotation = call.verifier.startsWith('issuer:') ? undefined : secrets.rotation(secret);
       const time = call.time ?? seenAt(call.atMs, { source, position: ++position });
       unwritten.note(secret, historyOf({ ...call, time }, timing, rotation));
@@ -144,7 +159,7 @@ export async function createCallers(deps: Deps): Promise<Callers> {
         retiring === null ? CALLERS_FLUSH_MS : timing.heartbeatMs,
         timing.quietWindowMs / FLUSHES_PER_WINDOW,
       );
-      const atMs = clock.monotonic() + (call.version === retiring && isNews(secret, call) ? 0 : usualMs);
+      const atMs = clock.monotonic() + (call.version === retiring && isNewCaller(secret, call) ? 0 : usualMs);
       dueAt.set(secret, Math.min(atMs, dueAt.get(secret) ?? atMs));
     },
 
@@ -157,7 +172,10 @@ export async function createCallers(deps: Deps): Promise<Callers> {
   };
 }
 
-/** After the clock was set back, a call from the future would hide every later one. */
+/**
+ * Returns the history with its times moved into the past if its last call lies in the future. That happens after the
+ * clock was set back, and such a call would hide every later one.
+ */
 function notAfter(nowMs: number, history: History): History {
   if (lastCallOf(history).atMs <= nowMs + limits.freshMinMs) return history;
   const past = (ms: number): number => Math.min(ms, nowMs - limits.freshMinMs);

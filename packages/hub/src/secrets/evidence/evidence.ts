@@ -1,6 +1,12 @@
 /**
- * Records, per verifier, which callers still use a retiring version. Replicas merge what they see into shared rows. After
- * a replica crashes, the hub starts a new recording period, because uses may have been lost.
+ * Records the uses of a retiring version (one that a rotation is replacing), separately for each verifier: the hub
+ * itself, an agent's listener, or a service. Each record contains the uses, their sources, and the period during which
+ * the verifier was observed. Rotations read this evidence to decide whether the version has been unused for the whole
+ * quiet window.
+ *
+ * The evidence is kept in memory and written to the database later. The replicas of the hub merge their own
+ * observations into shared rows, under the verifier name `REPLICA`. After a replica crashes, the hub starts a new
+ * recording period, because uses may have been lost.
  */
 
 import { encodeBase64url } from '@rollcall/core/bytes';
@@ -35,12 +41,13 @@ export { REPLICA };
 interface Report {
   readonly secret: string;
   readonly version: number;
+  /** Identifies the verifier's counter. `count` is comparable only between reports from the same counter. */
   readonly recorder: string;
   readonly session?: string | undefined;
-  /** Cumulative. */
+  /** The total number of uses that this counter has seen. */
   readonly count: number;
   readonly sources: readonly UseSource[];
-  /** When the verifier's machine began its life by joining an ephemeral pool. */
+  /** When the verifier's machine came into existence, if it is a new host in an ephemeral pool. */
   readonly bornAtMs?: number | undefined;
 }
 
@@ -60,17 +67,22 @@ export interface EvidenceRecorder {
   report(host: string, report: Report, settings: ReportSettings): void;
   /** Returns the evidence that the host reported, or `null` if there is none yet. */
   of(host: string, secret: string, version: number): Evidence | null;
-  /** The secret and the number of uses in each record. */
+  /** Yields the secret and the number of uses of each record. */
   uses(): Iterable<readonly [string, number]>;
-  /** What every verifier has seen, including those that are gone. */
+  /** Yields the records of all verifiers, including verifiers that no longer exist. */
   records(): Iterable<EvidenceRecord>;
-  /** Call when a rotation has ended. */
+  /** Deletes all evidence for the secret. Call it when a rotation has finished. */
   forget(tx: Tx, secret: string): Promise<void>;
-  /** Call once a second. A longer gap means that the process was paused and may have missed uses. */
+  /**
+   * Must be called once a second. A long gap between calls shows that the process was paused and may have missed uses.
+   */
   tick(): void;
   /** Writes what has changed. Returns the time up to which this replica's own uses are stored, or 0. */
   flush(): Promise<number>;
-  /** Call on clean shutdown. Also removes this replica's row, so that the others know that no use was lost. */
+  /**
+   * Stores all evidence at a clean shutdown. Also removes this replica's row, so that the other replicas know that no
+   * use was lost.
+   */
   close(): Promise<void>;
 }
 
@@ -79,7 +91,7 @@ interface ReportSettings {
   readonly quietWindowMs: number;
 }
 
-/** The longest interval between reports that does not count as a recording gap. */
+/** Returns the longest interval between reports that does not count as a gap in the recording. */
 export function reportedWithinMs({ heartbeatMs }: Pick<ReportSettings, 'heartbeatMs'>): number {
   return Math.max(limits.freshMinMs, limits.freshIntervals * heartbeatMs);
 }
@@ -92,6 +104,10 @@ const sourceLimits: SourceLimits = { most: limits.oldUseSources, networkOf };
 /** How many times per quiet window an unchanged report is persisted to update its timestamp. */
 const WRITES_PER_WINDOW = 20;
 
+/**
+ * Loads the stored evidence, and returns the recorder. The first replica to start continues the hub's previous
+ * recording period only after a clean shutdown, and only if the database is not a restored copy.
+ */
 export async function createEvidenceRecorder(
   deps: SharedTables & {
     readonly clock: Pick<HubClock, 'read' | 'save'>;
@@ -102,7 +118,7 @@ export async function createEvidenceRecorder(
   },
 ): Promise<EvidenceRecorder> {
   const { db, vault, clock, random, replicas, updates, isCopy } = deps;
-  const held = new WriteBehindMap<Evidence>();
+  const inMemory = new WriteBehindMap<Evidence>();
   /** The rows as last read or written. */
   const stored = new Map<string, Evidence>();
   const isShared = () => replicas.others().length > 0;
@@ -122,21 +138,21 @@ export async function createEvidenceRecorder(
   const recorder = continued ?? encodeBase64url(random(16));
   for (const [key, evidence] of await readEvidence(db, vault)) {
     if (!isOwn(key) || !replicas.isFirst) {
-      held.set(key, evidence);
+      inMemory.set(key, evidence);
       stored.set(key, evidence);
     } else if (evidence.recorder === recorder) {
       const stopMs = last.nowMs - evidence.untilMs;
       const isShort = stopMs >= 0 && stopMs <= limits.freshMinMs;
-      held.change(key, (isShort ? moveOverStop : skipGap)(evidence, stopMs, last.nowMs));
+      inMemory.change(key, (isShort ? moveOverStop : skipGap)(evidence, stopMs, last.nowMs));
       stored.set(key, evidence);
     }
   }
 
   const changeOwn = (update: (evidence: Evidence) => Evidence): void => {
-    for (const [key, evidence] of held) if (isOwn(key)) held.change(key, update(evidence));
+    for (const [key, evidence] of inMemory) if (isOwn(key)) inMemory.change(key, update(evidence));
   };
 
-  /** Detects recording gaps caused by a paused process, a suspended machine or a clock change. */
+  /** Adjusts the hub's own evidence for a paused process, a suspended machine or a clock change. Returns the time. */
   const detectGap = (): number => {
     const now = clock.read();
     const wallMs = now.nowMs - last.nowMs;
@@ -153,16 +169,16 @@ export async function createEvidenceRecorder(
   const watch = (secret: string, version: number): Evidence => {
     const key = keyOf(REPLICA, secret, version);
     const nowMs = detectGap();
-    const evidence = { ...(held.get(key) ?? startEvidence(recorder, nowMs)), untilMs: nowMs };
-    if (!held.has(key)) held.change(key, evidence);
-    else held.set(key, evidence);
+    const evidence = { ...(inMemory.get(key) ?? startEvidence(recorder, nowMs)), untilMs: nowMs };
+    if (!inMemory.has(key)) inMemory.change(key, evidence);
+    else inMemory.set(key, evidence);
     return evidence;
   };
 
   const write = async (tx: Tx, keys: Iterable<string>): Promise<ReadonlyMap<string, Evidence>> => {
     const records = new Map<string, Evidence>();
     for (const key of keys) {
-      const evidence = held.get(key);
+      const evidence = inMemory.get(key);
       if (evidence !== undefined) records.set(key, evidence);
     }
     await writeEvidence(tx, vault, records);
@@ -175,16 +191,16 @@ export async function createEvidenceRecorder(
   };
 
   const drop = (isDropped: (key: string) => boolean): void => {
-    for (const key of held.keys()) if (isDropped(key)) for (const map of [held, stored]) map.delete(key);
+    for (const key of inMemory.keys()) if (isDropped(key)) for (const map of [inMemory, stored]) map.delete(key);
   };
 
   const merge = (key: string, theirs: Evidence, nowMs: number): void => {
     // Times in the future are from before the clock was set back.
     const notLater = (one: Evidence) => (one.untilMs > nowMs + limits.freshMinMs ? skipGap(one, 0, nowMs) : one);
-    const own = held.get(key);
+    const own = inMemory.get(key);
     const merged = mergeEvidence(notLater(own ?? theirs), notLater(theirs), sourceLimits);
     const unstoredUses = Math.max(0, (own?.uses ?? 0) - (stored.get(key)?.uses ?? 0));
-    held.set(key, isOwn(key) ? { ...merged, uses: theirs.uses + unstoredUses } : merged);
+    inMemory.set(key, isOwn(key) ? { ...merged, uses: theirs.uses + unstoredUses } : merged);
     stored.set(key, theirs);
   };
 
@@ -200,8 +216,9 @@ export async function createEvidenceRecorder(
 
   const restartPeriods = async (tx: Tx): Promise<void> => {
     const nowMs = detectGap();
-    for (const [key, evidence] of held) if (isOwn(key)) held.set(key, { ...evidence, fromMs: nowMs, untilMs: nowMs });
-    for (const [key, evidence] of await write(tx, [...held.keys()].filter(isOwn))) stored.set(key, evidence);
+    for (const [key, evidence] of inMemory)
+      if (isOwn(key)) inMemory.set(key, { ...evidence, fromMs: nowMs, untilMs: nowMs });
+    for (const [key, evidence] of await write(tx, [...inMemory.keys()].filter(isOwn))) stored.set(key, evidence);
   };
   replicas.onLoss(restartPeriods);
   if (!replicas.isFirst && (isCopy || replicas.hasReplaced)) await transact(db, restartPeriods);
@@ -214,26 +231,28 @@ export async function createEvidenceRecorder(
     },
 
     note(secret, version, source) {
-      held.change(keyOf(REPLICA, secret, version), noteUse(watch(secret, version), source, sourceLimits));
+      inMemory.change(keyOf(REPLICA, secret, version), noteUse(watch(secret, version), source, sourceLimits));
     },
 
     report(host, { secret, version, recorder: reporter, session, count, sources, bornAtMs }, settings) {
       const key = keyOf(host, secret, version);
-      const known = held.get(key);
-      // An earlier machine with this id has handed in its own evidence.
+      const known = inMemory.get(key);
+      // Ignore evidence from an earlier machine with this id, which was handed over when that machine departed.
       const before = known === undefined || known.untilMs < (bornAtMs ?? 0) ? null : known;
       const ownMs = clock.read().nowMs;
-      // The replica that took the last report may be slightly ahead, which must not look like a clock that went back.
+      // The clock of the replica that received the last report may be slightly ahead of this one. That must not look as
+      // if the clock had been set back.
       const aheadMs = (before?.untilMs ?? 0) - ownMs;
       const nowMs = aheadMs > 0 && aheadMs <= limits.replicaCurrentMs ? ownMs + aheadMs : ownMs;
       const policy = { quietWindowMs: settings.quietWindowMs, reportedWithinMs: reportedWithinMs(settings) };
       const resumed = noteSession(before ?? startEvidence(reporter, nowMs, count), session, nowMs, policy);
       const counted = noteReport(resumed, { recorder: reporter, count }, nowMs, policy.reportedWithinMs);
-      // No caller can have reached a machine before it existed. Its pool's other hosts cover that part of the window.
+      // Credit a new, unused machine with a whole quiet window, because no caller can have reached it before it
+      // existed. The other hosts of its pool cover that part of the window.
       const isUnused = before === null && count === 0 && bornAtMs !== undefined && nowMs - bornAtMs <= FIRST_REPORT_MS;
       const fromMs = isUnused ? nowMs - settings.quietWindowMs : counted.fromMs;
       const evidence = noteSources({ ...counted, fromMs }, sources, sourceLimits);
-      held.set(key, evidence);
+      inMemory.set(key, evidence);
       const isSame =
         before?.recorder === reporter &&
         before.session === session &&
@@ -243,17 +262,17 @@ export async function createEvidenceRecorder(
       const sharedMs = isShared() ? policy.reportedWithinMs / limits.freshIntervals : Number.POSITIVE_INFINITY;
       const ageMs = nowMs - (stored.get(key)?.untilMs ?? 0);
       const isRecent = ageMs < Math.min(sharedMs, settings.quietWindowMs / WRITES_PER_WINDOW);
-      if (!isSame || !isRecent || sources.length > 0) held.change(key);
+      if (!isSame || !isRecent || sources.length > 0) inMemory.change(key);
     },
 
-    of: (host, secret, version) => held.get(keyOf(host, secret, version)) ?? null,
+    of: (host, secret, version) => inMemory.get(keyOf(host, secret, version)) ?? null,
 
     *uses() {
-      for (const [key, { uses }] of held) yield [key.slice(key.lastIndexOf(',') + 1), uses];
+      for (const [key, { uses }] of inMemory) yield [key.slice(key.lastIndexOf(',') + 1), uses];
     },
 
     *records() {
-      for (const [key, seen] of held) {
+      for (const [key, seen] of inMemory) {
         const [verifier = '', version, secret = ''] = key.split(',');
         yield { verifier, secret, version: Number(version), seen };
       }
@@ -273,7 +292,7 @@ export async function createEvidenceRecorder(
     flush: createSharedRun(async () => {
       // Only other replicas read the hub's own evidence before its shutdown.
       const untilMs = isShared() ? detectGap() : 0;
-      await held.flush(store, (key) => isShared() || !isOwn(key));
+      await inMemory.flush(store, (key) => isShared() || !isOwn(key));
       return untilMs;
     }),
 
@@ -281,10 +300,11 @@ export async function createEvidenceRecorder(
       transact(db, async (tx) => {
         await replicas.leave(tx);
         // A hub that could not start has nothing to write.
-        if (continued === undefined && held.size === 0) return;
+        if (continued === undefined && inMemory.size === 0) return;
         const nowMs = detectGap();
-        for (const [key, evidence] of held) if (isOwn(key)) held.set(key, { ...evidence, recorder, untilMs: nowMs });
-        await write(tx, held.keys());
+        for (const [key, evidence] of inMemory)
+          if (isOwn(key)) inMemory.set(key, { ...evidence, recorder, untilMs: nowMs });
+        await write(tx, inMemory.keys());
         await writeMeta(tx, vault, 'recorder', recorder);
         // The next start continues from this time.
         await clock.save(tx);

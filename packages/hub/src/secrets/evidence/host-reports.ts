@@ -1,6 +1,7 @@
 /**
- * What each host last reported about its listener, its token files, its services and refused deliveries. Written when it
- * changes.
+ * Stores the last report of each host: what its heartbeat said about its listener (the agent's optional HTTPS port),
+ * its token files, its services, and the deliveries that it refused. Rotations and status commands read the reports
+ * from memory. A report is written to the database only when it changes, and other replicas load it from there.
  */
 
 import { type PodDirectory, PodNames } from '@rollcall/core/internal/callers';
@@ -32,12 +33,12 @@ export interface HostReport {
   readonly ahead?: readonly AheadReport[];
   /** The epoch of each revision whose number the hub may use again, as after a restore. Absent if there is none. */
   readonly epochs?: readonly { readonly secret: string; readonly epoch: number }[];
-  /** The report comes from a restored database, and the restore began this epoch. */
+  /** Set if the report comes from a restored database. Contains the epoch that began with the restore. */
   readonly predatesEpoch?: number;
   /** For each shared token that the host verifies: the versions that its listener or its programs may accept. */
   readonly mayAccept?: readonly { readonly secret: string; readonly versions: readonly number[] }[];
   readonly pods?: PodDirectory;
-  /** Its searches name the running units that read a copy. */
+  /** Set if the host's scans report which running systemd units read a copy of a secret. */
   readonly seesUnits?: true;
   readonly connectedUnits?: number;
   /** The tests of new database logins that have not passed. */
@@ -55,9 +56,14 @@ export interface AheadReport extends Revision {
   readonly verified: boolean;
   /** The master key version of the host token that came with the report, if any. */
   readonly master?: number;
-  /** What a token file has. The digests are keyed with the host's key of the version `master`. */
+  /**
+   * The versions in one of the host's token files. The digests use the host's key for the master key version `master`.
+   */
   readonly file?: VersionDigest & { readonly alsoAccepts?: VersionDigest };
-  /** The tokens of this revision, sealed with the reply key of `request`. The reply has proven the host key. */
+  /**
+   * The tokens of this revision, which the host has sent back to the hub, encrypted with the reply key of `request`.
+   * The reply proves that the sender has the host key.
+   */
   readonly returned?: { readonly request: string; readonly reply: string; readonly send: number };
 }
 
@@ -73,7 +79,10 @@ export interface ReportedService {
   readonly secret: string;
   /** Which tokens the service accepted, and for which revision. */
   readonly probe: (Probe & { readonly revision: number }) | null;
-  /** While `probe` is `null`: the last one, if it refused a version. A restart of the service then keeps that time. */
+  /**
+   * While `probe` is `null`, the last probe, if it refused a version. This preserves the time of that refusal across a
+   * restart of the service.
+   */
   readonly lastRefusal?: Probe;
   readonly problem: string | null;
   readonly innerVersion?: number;
@@ -94,6 +103,7 @@ interface RefusedDelivery {
   readonly revision: number | null;
 }
 
+/** The report of a host that has nothing to report. All such hosts share this object. */
 export const emptyReport: HostReport = {
   listener: null,
   hadListenerUntilMs: null,
@@ -103,7 +113,7 @@ export const emptyReport: HostReport = {
   refused: [],
 };
 
-/** How long after an agent's last heartbeat its running pods are taken to keep their addresses. */
+/** How long after an agent's last heartbeat the hub assumes that its running pods still have the same addresses. */
 const PODS_KNOWN_MS = 60_000;
 
 const EMPTY_TEXT = JSON.stringify(emptyReport);
@@ -114,13 +124,16 @@ export interface HostReports {
    * marked as gone until the host reports them again.
    */
   of(host: string, incarnation: number): HostReport;
-  /** The host's last report, of whichever incarnation. */
+  /** Returns the host's last report from any incarnation, or `undefined` if there is none. */
   last(host: string): { readonly incarnation: number; readonly report: HostReport } | undefined;
-  /** The stored report is damaged, and the host has not reported again yet. */
+  /** Returns whether the stored report is damaged and the host has not reported again yet. */
   isDamaged(host: string): boolean;
-  /** Only the hosts that have a secret can name its callers. */
+  /** Returns a lookup from addresses to pod names. It uses only reports from active hosts that have the secret. */
   podNames(secret: string): PodNames;
-  /** A store that the report no longer has stays a dependent of its secret. */
+  /**
+   * Replaces the host's report if it has changed. A store that is missing from the new report remains a dependent of
+   * its secret.
+   */
   write(host: string, incarnation: number, report: HostReport): Promise<void>;
 }
 
@@ -128,6 +141,10 @@ export interface NamingPods {
   readonly reports: Pick<HostReports, 'podNames'>;
 }
 
+/**
+ * Loads the stored reports, and returns a cache that follows other replicas' changes. `onChange` is called whenever a
+ * report is loaded or replaced.
+ */
 export async function createHostReports({
   db,
   vault,
@@ -142,17 +159,20 @@ export async function createHostReports({
   readonly clock?: { now(): number };
   readonly registry?: { onDeparted(drop: (id: string) => void): void; get?(id: string): HostEntry | undefined };
 }): Promise<HostReports> {
-  const held = new Map<string, { readonly incarnation: number; readonly report: HostReport; readonly text: string }>();
+  const byHost = new Map<
+    string,
+    { readonly incarnation: number; readonly report: HostReport; readonly text: string }
+  >();
   const damaged = new Set<string>();
   const withPods = new Set<string>();
   registry?.onDeparted((host) => {
     withPods.delete(host);
-    held.delete(host);
+    byHost.delete(host);
     damaged.delete(host);
   });
   const keep = (host: string, incarnation: number, report: HostReport, text: string): void => {
-    onChange?.(host, held.get(host)?.report, report);
-    held.set(host, { incarnation, report, text });
+    onChange?.(host, byHost.get(host)?.report, report);
+    byHost.set(host, { incarnation, report, text });
     if (report.pods !== undefined) withPods.add(host);
     damaged.delete(host);
   };
@@ -168,11 +188,12 @@ export async function createHostReports({
     const report = text === EMPTY_TEXT ? emptyReport : { ...emptyReport, ...(JSON.parse(text) as HostReport) };
     keep(host, incarnation, report, text);
   });
-  // A rotation changes the reports of all hosts within one interval. A transaction for each would fill the connection.
+  // Share transactions, because a rotation changes the reports of all hosts within one heartbeat interval, and one
+  // transaction for each would saturate the database connection.
   const store = shareTransactions(db, async (tx, writes: readonly { row: HostReportsTable; after: HostReport }[]) => {
     for (const { row, after } of writes) {
       const entry = registry?.get?.(row.host);
-      const before = held.get(row.host)?.report;
+      const before = byHost.get(row.host)?.report;
       if (entry !== undefined && before?.tokenFiles.some((file) => file.store !== undefined))
         await keepUnreportedStores(tx, vault, entry, { before, after, sinceMs: clock?.now() ?? 0 });
     }
@@ -183,29 +204,29 @@ export async function createHostReports({
   });
   return {
     of(host, incarnation) {
-      const found = held.get(host);
+      const found = byHost.get(host);
       if (found === undefined) return emptyReport;
       const { report } = found;
       if (found.incarnation === incarnation) return report;
       const services = report.services.map((service) => ({ ...service, isGone: true }));
       return services.length === 0 ? emptyReport : { ...emptyReport, services };
     },
-    last: (host) => held.get(host),
+    last: (host) => byHost.get(host),
     isDamaged: (host) => damaged.has(host),
     podNames: (secret) =>
       new PodNames(
         (namesPods() ? [...withPods] : []).flatMap((host) => {
           const entry = registry?.get?.(host);
-          const directory = held.get(host)?.report.pods;
+          const directory = byHost.get(host)?.report.pods;
           if (entry?.status !== 'active' || directory === undefined || !hasToken(entry, secret)) return [];
-          const files = held.get(host)?.report.tokenFiles ?? [];
+          const files = byHost.get(host)?.report.tokenFiles ?? [];
           const stores = files.flatMap((file) => (file.secret === secret ? (file.store?.uri ?? []) : []));
           return { directory, stores, untilMs: entry.lastSeenAt + PODS_KNOWN_MS };
         }),
       ),
     async write(host, incarnation, report) {
       const text = JSON.stringify(report);
-      const before = held.get(host);
+      const before = byHost.get(host);
       const isSame =
         before === undefined ? text === EMPTY_TEXT : before.incarnation === incarnation && before.text === text;
       if (isSame && !damaged.has(host)) return;

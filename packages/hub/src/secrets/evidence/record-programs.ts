@@ -1,4 +1,8 @@
-/** Records the programs that a host restarts. The hub remembers one that is missed, because its agent may restart too. */
+/**
+ * Records the state of the programs that use a host's token files, and that its agent restarts to load a new version.
+ * `record-report.ts` calls these functions for each heartbeat, and stores the results in the host's report. The hub
+ * remembers a program that has disappeared from the reports, because the agent may restart too, and then forgets it.
+ */
 
 import { hasFailed } from '@rollcall/core/internal/restarts';
 import {
@@ -20,9 +24,13 @@ import type { Using } from '../../hub.ts';
 import { inferPrograms } from '../../legacy/restart-turns.ts';
 import type { ProgramRecord, TokenFileReport } from './token-file-report.ts';
 
+/** The problems that mean that a service does not respond to its probe. */
 const SILENT: ReadonlySet<string | undefined> = new Set(['service_unreachable', 'service_timeout']);
 
-/** `before` is from the host's previous report. */
+/**
+ * Returns the program records for each token file in the heartbeat, merged with those in `before`, the token files of
+ * the host's previous report. Omits files without known programs. Stores nothing.
+ */
 export function recordPrograms(
   hub: Using<'evidence'>,
   { sender: { entry }, body, time }: ReceivedHeartbeat,
@@ -30,13 +38,15 @@ export function recordPrograms(
 ): ReadonlyMap<ReportedFile, readonly ProgramRecord[]> {
   const known = new Map(before.filter(({ programs }) => programs).map((file) => [`${file.secret} ${file.name}`, file]));
   const forgotten = new Set([...known.values()].flatMap((file) => listForgotten(hub, entry.id, file)));
-  // An agent can go down before it reports that a restart has begun. A program that is gone by then has failed in it.
-  const withTurn = (program: ProgramRecord): ProgramRecord =>
+  // An agent can go down before it reports that a restart has begun. So treat an outdated program with a restart slot
+  // as restarting: if it is gone in the next report, its restart has failed.
+  const withRestartSlot = (program: ProgramRecord): ProgramRecord =>
     program.state === 'up' && program.isBehind && hub.restartTurns.hasTurn(entry.id, program.id)
       ? { ...program, state: 'restarting' }
       : program;
   const shutDown = new Set(body.shutDown);
-  // Only the hub knows that a program has failed by not answering its probe in its turn.
+  // A program that has not answered its probe in time during its restart slot has failed, even if the agent reports it
+  // as shut down on purpose. Only the hub knows about that failure.
   for (const { id, silentSinceMs = Infinity } of [...known.values()].flatMap(({ programs = [] }) => programs))
     if (time.nowMs - silentSinceMs >= ANSWER_WITHIN_MS && hub.restartTurns.hasTurn(entry.id, id)) shutDown.delete(id);
   const silent = new Set(body.services?.filter(({ problem }) => SILENT.has(problem)).map(({ name }) => name));
@@ -47,11 +57,11 @@ export function recordPrograms(
     const reported = file.programs?.map((program) => toRecord(program, isWritten ? file.revision : null));
     const programs =
       reported === undefined
-        ? // An agent names no programs until it has looked at them after a write.
+        ? // After a write, an agent reports no programs until it has checked them.
           (inferPrograms(file, last, hub.restartTurns.hasTurn(entry.id, file.name)) ??
           (file.state === 'reloaded' ? undefined : last))
         : followPrograms(
-            last?.filter(({ isInferred }) => !isInferred).map(withTurn) ?? [],
+            last?.filter(({ isInferred }) => !isInferred).map(withRestartSlot) ?? [],
             reported,
             time.nowMs,
             shutDown,
@@ -65,7 +75,10 @@ export function recordPrograms(
   return recorded;
 }
 
-/** The ids of missed programs that an operator has excluded, or without which a rotation has finished. */
+/**
+ * Returns the ids of missing programs that the hub can forget, because an operator has excluded their service from the
+ * running rotation, or because a rotation has finished without them.
+ */
 function listForgotten({ secrets }: Using<'evidence'>, host: string, file: TokenFileReport): string[] {
   const rotation = secrets.rotation(file.secret);
   return (file.programs ?? []).flatMap(({ id, endedAtMs }) => {
@@ -75,7 +88,10 @@ function listForgotten({ secrets }: Using<'evidence'>, host: string, file: Token
   });
 }
 
-/** Words of a later release get the meaning that restarts least. */
+/**
+ * Converts a reported program to its stored form. An unknown `state` or `handover` from a later release is mapped to
+ * the value that allows the fewest further restarts.
+ */
 function toRecord(program: ProgramReport, revision: number | null): ProgramRecord {
   const { id, service, isBehind, budget, restartMs, stopMs, unhonored, pendingEdit: edit, obstacle, cause } = program;
   const state = programStates.find((known) => known === program.state) ?? 'restarting';
@@ -98,7 +114,10 @@ function toRecord(program: ProgramReport, revision: number | null): ProgramRecor
   return { id, service, state, isBehind, handover, budget, restartMs, cause, revision, ...ofUnit };
 }
 
-/** A token file is not in force while one of its programs has not come back from a restart. */
+/**
+ * Returns the token file's report with its programs. While one of them is restarting, or was lost in a restart, the
+ * file does not count as reloaded. The cause of a failure lists the failed programs.
+ */
 export function withPrograms(file: TokenFileReport, programs: readonly ProgramRecord[] | undefined): TokenFileReport {
   if (programs === undefined) return file;
   const notInForce = { ...file, programs, reloadedRevision: null, holds: null };
@@ -111,7 +130,10 @@ export function withPrograms(file: TokenFileReport, programs: readonly ProgramRe
   return isRestarting ? { ...notInForce, problem: 'unreloaded' } : { ...file, programs };
 }
 
-/** `before` is from the host's previous report. */
+/**
+ * Returns the programs of this token file that may need to re-encrypt stored data, with their progress, or `{}` if
+ * there are none. `before` contains the token files of the host's previous report. Stores nothing.
+ */
 export function recordReencrypters(
   { secret, name, programs }: ReportedFile,
   before: readonly TokenFileReport[],

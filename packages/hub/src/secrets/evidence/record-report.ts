@@ -1,4 +1,8 @@
-/** Records an agent's report on its listener, token files, services and their callers. */
+/**
+ * Turns a heartbeat into the host's stored report (see `host-reports.ts`), which describes the agent's listener, its
+ * token files, its services and their callers. Rotations use these reports as evidence for which versions a host
+ * accepts and which versions its programs have loaded.
+ */
 
 import { dateRefusal, isHealthCheck } from '@rollcall/core/internal/phase-evidence';
 import type { WrapperNotes } from '@rollcall/core/internal/run';
@@ -30,7 +34,10 @@ import { recordPrograms, recordReencrypters, withPrograms } from './record-progr
 import { listUsage, recordUsage } from './record-usage.ts';
 import { withReloadTime } from './restart-wait.ts';
 
-/** Each report is a full snapshot that replaces the previous one. */
+/**
+ * Stores the report in a heartbeat, and records the uses that it counts. Each report is a full snapshot that replaces
+ * the previous one. Some facts are carried over, such as services that disappeared during a rotation.
+ */
 export async function recordReport(hub: Using<'evidence'>, heartbeat: ReceivedHeartbeat): Promise<void> {
   const { sender, body } = heartbeat;
   if (typeof body.pods === 'object') await recordPods(hub, heartbeat);
@@ -42,7 +49,9 @@ export async function recordReport(hub: Using<'evidence'>, heartbeat: ReceivedHe
   const hadNothing = (hub.reports.last(id)?.report ?? emptyReport) === emptyReport;
   if (hadNothing && isEmpty(body) && !body.seesUnits && ahead === undefined && !hub.reports.isDamaged(id)) return;
   const services = followServices(hub, entry, last.services, heartbeat);
-  // The witness, or a replica that has crashed, did not store the time of every heartbeat.
+  // The time of the previous heartbeat is unknown if another replica (the host's witness) received it, or if this
+  // replica has not seen the host yet, as after a crash. Not every heartbeat's time is stored, so use the current time
+  // then.
   const previousAt =
     entry.witness === null && entry.seenMonotonic !== null ? nullIfNever(entry.lastSeenAt) : heartbeat.time.nowMs;
   const before = {
@@ -90,12 +99,14 @@ export async function recordReport(hub: Using<'evidence'>, heartbeat: ReceivedHe
 }
 
 /**
- * Records only that a host without its certificate is ahead, because a restore may have lost that certificate. This can
- * delay a rotation, but never advances one, so it only adds to the last report.
+ * Records only that a host is ahead of the hub (it reports a later assignment than the hub knows), for a host that
+ * authenticated without its certificate. A restore may have lost that certificate. The claim can delay a rotation but
+ * never advance one, and it is added to the last report instead of replacing it.
  */
 export async function recordAhead(hub: Using<'evidence'>, { sender, body }: ReceivedHeartbeat): Promise<void> {
   const { entry, version } = sender;
-  // Requires a derived token, so that retiring its master key version ends the claim. A write would hide a damaged report.
+  // Require a token derived from the master key, so that the claim lapses when that key version is retired. Do not
+  // write over a damaged report, because that would hide the damage.
   if (version === null || isBehind(entry, version) || hub.reports.isDamaged(entry.id)) return;
   const known = reportsAhead(hub, entry).map(({ lostVersions: _lost, standing: _standing, ...report }) => report);
   const added = findAhead(sender, body)?.filter(({ secret }) => findBySecret(known, secret) === undefined);
@@ -104,7 +115,10 @@ export async function recordAhead(hub: Using<'evidence'>, { sender, body }: Rece
   await hub.reports.write(entry.id, entry.incarnation, { ...last, ahead: [...known, ...added] });
 }
 
-/** Call before the new report is stored, because the result builds on the previous one. */
+/**
+ * Returns, for each shared token, the versions that the host's listener or programs may still accept. Call it before
+ * the new report is stored, because the result builds on the previous report.
+ */
 function followAccepted(hub: Using<'evidence'>, entry: HostTrust, { held }: HeartbeatBody, report: HostReport) {
   return entry.assignments.flatMap((assignment) => {
     const { secret, wanted } = assignment;
@@ -112,7 +126,7 @@ function followAccepted(hub: Using<'evidence'>, entry: HostTrust, { held }: Hear
     if (secret === MASTER || (report.listener === null && files.length === 0)) return [];
     const recorded = versionsOnHost(hub, entry, assignment);
     if (wanted === undefined) return [{ secret, versions: recorded }];
-    // The hub cannot tell which earlier versions such a host has, so it names the newest.
+    // The hub cannot tell which earlier versions a reverted host has, so it assumes the newest withdrawn one.
     const isReverted = mayHaveReverted(
       wanted,
       held[secret],
@@ -130,7 +144,10 @@ function followAccepted(hub: Using<'evidence'>, entry: HostTrust, { held }: Hear
   });
 }
 
-/** Probes and reloads name only a revision. They must not count for another assignment that gets the same number. */
+/**
+ * Returns the epoch of each reported revision whose number the hub may use for another assignment, as after a restore.
+ * Probes and reloads report only a revision number, and must not count for that other assignment.
+ */
 function findReusableRevisions({ assignments }: HostTrust, body: HeartbeatBody): NonNullable<HostReport['epochs']> {
   return assignments.flatMap(({ secret, wanted }) => {
     const held = body.held[secret];
@@ -139,6 +156,7 @@ function findReusableRevisions({ assignments }: HostTrust, body: HeartbeatBody):
   });
 }
 
+/** Returns the shared tokens for which the host reports a later assignment than the hub's, or `undefined` if none. */
 function findAhead(
   { entry, version: master, authMethod }: AuthenticatedHost,
   body: HeartbeatBody,
@@ -201,7 +219,8 @@ function followServices(
   } of reported) {
     if (!hasToken(entry, secret)) continue;
     const reportsUsage = usage !== null;
-    // A health check says nothing about any value, so its failed control is no fault of the server.
+    // A health check passes whatever the value is, so it proves nothing about any version. That it also passes with a
+    // random value is no fault of the server.
     const answers =
       probe && isHealthCheck({ check }) ? { ...probe, accepts: [], refuses: [], randomRefused: true } : probe;
     const probed = followProbe(answers, lastProbes.get(`${secret} ${name}`), time.nowMs);
@@ -221,7 +240,7 @@ function followServices(
     const inner = innerVersion === undefined ? {} : { innerVersion };
     services.set(`${secret} ${name}`, { ...service, ...inner, ...(gaps && { gaps: gaps.map(copyGap) }) });
   }
-  // Room to replace every service once. Changing names in each report gains a host no more.
+  // The limit leaves room to replace every service once. A host that changes the names in each report cannot exceed it.
   const room = Math.max(limits.servicesPerHost, before.length, 2 * reported.length);
   return [...services.values()].slice(0, room);
 }
@@ -256,7 +275,10 @@ function withoutListener(before: HostReport, lastSeenAt: number | null): HostRep
 
 type ReportedFile = NonNullable<HeartbeatBody['tokenFiles']>[number];
 
-/** As a problem of the token file, a lost port or socket raises an alert, and callers do not switch to a new token. */
+/**
+ * Reports a service's lost port or unsafe socket as a problem of its token file. The problem then raises an alert, and
+ * prevents callers from switching to a new token.
+ */
 function withSocketProblem(file: ReportedFile, problem: string | undefined): ReportedFile {
   return problem === 'check_port_not_held' || problem === 'socket_directory_unsafe' ? { ...file, problem } : file;
 }

@@ -1,4 +1,8 @@
-/** Records the counts and the callers that the verifiers of a host report. */
+/**
+ * Records the usage that a host's verifiers (its agent's listener and its services) report in a heartbeat: how often
+ * each version was used, and samples of the callers. The usage feeds three records: the evidence for the retiring
+ * version (the one that a rotation is replacing), the histories of callers, and the list of refused callers.
+ */
 import { serviceId } from '@rollcall/core/rotation';
 import type { HeartbeatBody, TokenReport } from '@rollcall/protocol';
 import type { ReceivedHeartbeat } from '../../fleet/hosts/received-heartbeat.ts';
@@ -14,7 +18,9 @@ export interface VerifierUsage {
   readonly usage: TokenReport;
 }
 
-/** What the listener of a host and its known services have counted. */
+/**
+ * Returns the usage that the heartbeat reports for the host's listener, and for those services that are in `services`.
+ */
 export function listUsage(host: string, body: HeartbeatBody, services: readonly ReportedService[]): VerifierUsage[] {
   // While the listener is closed, it cannot count uses.
   const ofListener = body.listener?.open === false ? [] : (body.tokens ?? []);
@@ -25,7 +31,9 @@ export function listUsage(host: string, body: HeartbeatBody, services: readonly 
   return [...ofListener.map((usage) => ({ verifier: host, usage })), ...ofServices];
 }
 
-/** Usage without samples has an effect only while its secret rotates. */
+/**
+ * Records each verifier's usage in memory. Counts without samples have an effect only while their secret is rotating.
+ */
 export function recordUsage(hub: Using<'evidence'>, heartbeat: ReceivedHeartbeat, all: readonly VerifierUsage[]): void {
   const { sender, body, time } = heartbeat;
   // A report can be one heartbeat behind.
@@ -42,14 +50,18 @@ interface DatedUsage extends Omit<TokenReport, 'samples'> {
   readonly samples: readonly (TokenReport['samples'][number] & DatedCall)[];
 }
 
-/** Records the uses of the retiring or a disabled version. The quiet window restarts when the hub learns of one. */
+/**
+ * Records the uses of the retiring version and of disabled versions. A use of the retiring version is dated to when the
+ * hub learns of it, so the quiet window restarts then.
+ */
 function recordUses(hub: Using<'evidence'>, verifier: string, usage: DatedUsage, nowMs: number): void {
   const nameOf: NameOf = (address, atMs) => hub.reports.podNames(usage.secret).of(address, atMs, verifier);
   recordRefusedCallers(hub, verifier, usage, nowMs, nameOf);
   const { secret, counter, session, uses, samples } = usage;
   const version = hub.secrets.retiring(secret);
   if (version === null) return;
-  // An unknown count is not zero. But listeners count only what they accept, and hosts never get a version that the trust record rejects.
+  // A missing count means unknown, not zero. The exception is a version that the trust record rejects: hosts never
+  // receive it, and listeners count only versions that they accept.
   const count =
     uses.find((use) => use.version === version)?.count ?? (hub.secrets.refused(secret).includes(version) ? 0 : null);
   if (count === null) return;
@@ -73,7 +85,10 @@ function recordUses(hub: Using<'evidence'>, verifier: string, usage: DatedUsage,
 
 type NameOf = (address: string, atMs: number) => string;
 
-/** Records the callers that sent a disabled version. The verifier may have accepted it before it learned that. */
+/**
+ * Records the callers that sent a disabled version as refused. The verifier may in fact have accepted the call, if it
+ * had not yet learned that the version was disabled.
+ */
 function recordRefusedCallers(
   hub: Using<'evidence'>,
   verifier: string,
@@ -97,7 +112,10 @@ function recordRefusedCallers(
   }
 }
 
-/** Only services report callers of both versions. A listener reports only callers of the retiring version. */
+/**
+ * Adds the sampled callers of accepted versions to their histories. This is only for services, which report callers of
+ * both versions. A listener reports only callers of the retiring version.
+ */
 function recordCallers(hub: Using<'evidence'>, verifier: string, { secret, samples }: DatedUsage): void {
   for (const { address, userAgent, host, version, atMs, statedMs, time: span } of samples) {
     if (!hub.secrets.accepts(secret).includes(version)) continue;

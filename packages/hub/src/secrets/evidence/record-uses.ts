@@ -1,7 +1,8 @@
 /**
- * Records which versions of secrets a request was sent with. A caller that still sends an old version would be locked
- * out when the hub disables it. So the use is recorded as soon as the caller is authenticated, even if its request
- * fails later.
+ * Records which versions of secrets a request to the hub was sent with. A caller that still sends the retiring version
+ * (the one that a rotation is replacing) would be locked out when the hub disables it. The use is therefore recorded as
+ * soon as the caller is authenticated, even if its request fails later. Uses of an auth method are recorded in the same
+ * way, for rotations that disable one.
  */
 
 import type { IncomingMessage } from 'node:http';
@@ -25,12 +26,17 @@ import type { Callers } from './callers.ts';
 import { type EvidenceRecorder, REPLICA } from './evidence.ts';
 import type { RefusedCallers } from './refused-callers.ts';
 
-/** An auth method has no versions, but its evidence has the same form. */
+/**
+ * The version under which uses of an auth method are recorded. It has no versions, but its evidence has the same form.
+ */
 export const ANY_VERSION = 1;
 
 const owners = new WeakMap<Socket, string>();
 
-/** The first host that authenticated over the connection. Callers with a shared token choose their names, and count as one. */
+/**
+ * Returns the id of the first host that authenticated over the connection, or `undefined` if none has. Callers with a
+ * shared token can claim any name, so they all count as one owner, the empty string.
+ */
 export function ownerOf(socket: Socket): string | undefined {
   return owners.get(socket);
 }
@@ -44,7 +50,8 @@ export async function authenticateAndNote(
   request: IncomingMessage,
   route: string,
 ): Promise<Sender> {
-  // After a pause, a replica reads requests that hosts sent before they switched. Those show no reversion.
+  // After a pause, a replica may read requests that hosts sent before they switched. Such a request does not show that
+  // the host has reverted to an old version.
   const mayBeOld = !isCacheFresh(hub);
   try {
     const sender = await authenticate(hub, request, route === routes.heartbeat.path ? 'heartbeat' : 'request');
@@ -62,7 +69,10 @@ export async function authenticateAndNote(
   }
 }
 
-/** Runs for every refused request and never affects the response, so refusals stay uniform. */
+/**
+ * Records a refused request and any disabled tokens in it. Runs for every refused request and never affects the
+ * response, so that all refusals look the same to the caller.
+ */
 function recordRefusedUses(
   hub: AuthHub & RefusalRecorders,
   request: IncomingMessage,
@@ -101,23 +111,24 @@ interface Recorders {
   readonly secrets: Pick<LiveSecrets, 'retiring' | 'redact'>;
 }
 
+/** Records the master key version, the shared tokens and the auth method that an authenticated request used. */
 export function recordUses(hub: Recorders, sender: Sender, request: IncomingMessage, route: string): void {
   const { callers, evidence, secrets } = hub;
   const source = () => ({ ...sentFrom(hub, request, route), ...hostOf(sender) });
-  const note = (token: PresentedToken) => recordTokenUse(hub, sender, token, request, route);
+  const recordToken = (token: PresentedToken) => recordTokenUse(hub, sender, token, request, route);
   if (sender.authMethod !== 'shared-token') {
     const { version } = sender;
     if (version !== null) {
-      note({ secret: MASTER, version, kind: version === secrets.retiring(MASTER) ? 'retiring' : 'current' });
+      recordToken({ secret: MASTER, version, kind: version === secrets.retiring(MASTER) ? 'retiring' : 'current' });
     }
-    sender.tokens.forEach(note);
+    sender.tokens.forEach(recordToken);
     if (sender.authMethod === 'mtls' || sender.entry.authMethods['host-token'] !== undefined) return;
     // Recording every heartbeat is expensive, so it begins only when a rotation watches this auth method.
     const name = disablingOf['host-token'];
     if (evidence.of(REPLICA, name, ANY_VERSION) !== null) evidence.note(name, ANY_VERSION, source());
     return;
   }
-  note(sender.token);
+  recordToken(sender.token);
   const { secret, version } = sender.token;
   if (secrets.retiring(secret) !== null) callers.note(secret, { ...source(), version, verifier: REPLICA });
   // A host override can allow the shared token even if the fleet rule denies it.
@@ -126,6 +137,7 @@ export function recordUses(hub: Recorders, sender: Sender, request: IncomingMess
     evidence.note(disablingOf['shared-token'], ANY_VERSION, source());
 }
 
+/** Counts one use of a token for the metrics, and records it as evidence if its version is retiring. */
 export function recordTokenUse(
   hub: Recorders,
   sender: Sender,
@@ -156,14 +168,14 @@ function sentFrom(
   };
 }
 
-/**
- * The `User-Agent` of a request, without tokens, shortened and in plain ASCII. Operators see it when they look for
- * programs that still send an old token.
- */
 interface Redactor {
   redact(text: string): string;
 }
 
+/**
+ * Returns the `User-Agent` of a request, without tokens, shortened and in plain ASCII. Operators see it when they look
+ * for programs that still send an old token.
+ */
 function userAgentOf({ headers }: IncomingMessage, secrets: Redactor): string {
   return secrets
     .redact(headers['user-agent'] ?? '')

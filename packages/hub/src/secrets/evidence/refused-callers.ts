@@ -1,6 +1,7 @@
 /**
- * Tracks callers that were refused for sending a disabled version of a shared token. They are kept apart from the record in
- * `callers.ts`, so that the holder of a dead token cannot displace evidence.
+ * Tracks callers that sent a disabled version of a shared token and were refused, so that operators can find programs
+ * that missed a rotation. The lists are only informational. They are separate from the record in `callers.ts`, so that
+ * someone with a disabled token cannot push evidence out of that size-limited record.
  */
 
 import { refusedCallerRule } from '@rollcall/core/internal/callers';
@@ -16,10 +17,11 @@ import type { NamingPods } from './host-reports.ts';
 import { UnwrittenCallers } from './unwritten-callers.ts';
 
 export interface RefusedCallers {
+  /** Records a refused use in memory. `flush` writes it. */
   note(secret: string, version: number, use: RefusedUse): void;
-  /** Newest first. */
+  /** Returns the refused callers of one version, newest first. */
   of(secret: string, version: number): readonly RefusedCaller[];
-  /** The callers of any version that were refused since this time. */
+  /** Returns the callers of any version that were refused since this time. */
   since(secret: string, sinceMs: number): readonly RefusedCaller[];
   /** How many callers of any version were refused since this time. */
   countSince(secret: string, sinceMs: number): number;
@@ -31,23 +33,24 @@ export interface RefusedCallers {
 
 const NONE: readonly RefusedCaller[] = [];
 
+/** Loads the stored lists, and returns a tracker that follows other replicas' changes to them. */
 export async function createRefusedCallers(deps: SharedTables & NamingPods): Promise<RefusedCallers> {
   const { db, vault, updates } = deps;
-  const held = new Map<string, List>();
+  const lists = new Map<string, List>();
   const unwritten = new UnwrittenCallers(
     () => refusedCallerRule({ most: limits.refusedCallers, networkOf }),
     (key, callers) => {
-      const pods = deps.reports.podNames(held.get(key)?.secret ?? '');
+      const pods = deps.reports.podNames(lists.get(key)?.secret ?? '');
       return callers.map((one) => ({ ...one, address: pods.of(one.address, one.lastMs, one.verifier) }));
     },
   );
   const listOf = (secret: string, version: number): List => {
     const key = `${version} ${secret}`;
-    const list = held.get(key) ?? { key, secret, version, stored: NONE };
-    held.set(key, list);
+    const list = lists.get(key) ?? { key, secret, version, stored: NONE };
+    lists.set(key, list);
     return list;
   };
-  const listsOf = (secret: string) => [...held.values()].filter((list) => list.secret === secret);
+  const listsOf = (secret: string) => [...lists.values()].filter((list) => list.secret === secret);
   const callersOf = ({ key, stored }: List) => unwritten.addTo(key, stored);
   const since: RefusedCallers['since'] = (secret, sinceMs) =>
     listsOf(secret)
@@ -56,7 +59,7 @@ export async function createRefusedCallers(deps: SharedTables & NamingPods): Pro
 
   const read = async (from: Db): Promise<void> => {
     const rows = await from.selectFrom('refused_callers').selectAll().execute();
-    for (const list of held.values()) list.stored = NONE;
+    for (const list of lists.values()) list.stored = NONE;
     for (const row of rows) {
       // A damaged list is safe to discard, because it is only informational.
       const opened = readOrUnreadable(() => openRow<RefusedCallersTable>(vault, 'refused_callers', row));
@@ -69,7 +72,7 @@ export async function createRefusedCallers(deps: SharedTables & NamingPods): Pro
 
   const flush = (): Promise<void> =>
     unwritten.flush(async (key, addTo) => {
-      const list = held.get(key);
+      const list = lists.get(key);
       if (list === undefined) return;
       const { secret, version } = list;
       list.stored = await transact(db, async (tx) => {
@@ -97,7 +100,7 @@ export async function createRefusedCallers(deps: SharedTables & NamingPods): Pro
       await (version === undefined ? all : all.where('version', '=', version)).execute();
       await updates.announce(tx, 'refused_callers', [secret]);
       for (const { key } of version === undefined ? listsOf(secret) : [listOf(secret, version)]) {
-        held.delete(key);
+        lists.delete(key);
         unwritten.forget(key);
       }
     },
@@ -113,6 +116,7 @@ interface List {
   stored: readonly RefusedCaller[];
 }
 
+/** Returns whether the version exists and has not been destroyed. */
 async function isKept(tx: Tx, { secret, version }: List): Promise<boolean> {
   const query = tx
     .selectFrom('secret_versions')
