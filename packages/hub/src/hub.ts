@@ -1,4 +1,9 @@
-/** What the subjects of a hub offer to its operations. Built once, in `server/assemble-hub.ts`. */
+/**
+ * The types of the `hub` object that all operations of the hub (the Rollcall server) receive. It contains the database,
+ * the settings, the caches, and optional groups of components called *subjects*, such as `leases` or `keys`.
+ * `server/assemble-hub.ts` builds it once. A function declares only the part that it needs: `Basics`, `Caches`, or
+ * `Using<…>`.
+ */
 
 import type { HubRootFile } from '@rollcall/core/keys';
 import type { ConnectionShares } from '@rollcall/core/liveness';
@@ -44,7 +49,7 @@ import type { WaitTimes } from './secrets/rotation/wait-times.ts';
 import type { HostScans } from './secrets/scans/host-scans.ts';
 import type { LiveSecrets } from './secrets/versions/live-secrets.ts';
 
-/** Read settings at each use, because a reload changes them. */
+/** The settings that can change while the hub runs. Read them at each use, because a reload changes them. */
 export interface Settings {
   /** The interval between heartbeats, before jitter. */
   heartbeatMs: number;
@@ -56,21 +61,30 @@ export interface Settings {
   /** The hub disables an old token after it has been unused for this long. */
   quietWindowMs: number;
   certificateLifetimeMs: number;
-  /** How long a host must have published a key before first use can accept it. */
+  /** How long a host must have published a key before trust on first use can pin it. */
   firstUseMinAgeMs: number;
   hostKeyMaxAgeMs?: number | undefined;
   hostKeyOverlapMs?: number | undefined;
   recovery: RecoveryPolicy;
-  /** Without it, the age of each secret decides: see `secrets/shared-tokens/warn-only.ts`. */
+  /**
+   * Whether something that Rollcall cannot verify stops a rotation, or only causes a warning. If unset, this depends on
+   * the release that created each secret: see `secrets/shared-tokens/warn-only.ts`.
+   */
   unverified?: 'stop' | 'warn' | undefined;
-  /** Without it, the age of the hub decides: see `legacy/pod-callers.ts`. */
+  /**
+   * Whether callers in pods are identified by workload or by address. If unset, this depends on the release that
+   * created the hub: see `legacy/pod-callers.ts`.
+   */
   podCallers?: 'workload' | 'address' | undefined;
 }
 
-/** One flat object, so that passing a part of it allocates nothing. Only the wiring takes all of it. */
+/**
+ * The whole hub. It is one flat object, so that passing a part of it allocates nothing. Only the code that assembles
+ * the hub should require all of it.
+ */
 export type Hub = Using<keyof Subjects>;
 
-/** What an operation takes: `Basics`, `Caches`, or those and the subjects that it names, as in `Using<'leases'>`. */
+/** `Caches` plus the members of the listed subjects. For example, `Using<'leases'>` adds `leases`. */
 export type Using<Name extends keyof Subjects> = Caches & AllOf<Subjects[Name]>;
 
 /** Turns `A | B` into `A & B`. */
@@ -78,7 +92,9 @@ type AllOf<Union> = (Union extends unknown ? (part: Union) => void : never) exte
   ? All
   : never;
 
-/** What every change needs: the database with its integrity protection, the settings and the ports. */
+/**
+ * What every change needs: the database with its integrity protection, the settings, and the clock, randomness and log.
+ */
 export interface Basics {
   readonly db: Db;
   readonly vault: Vault;
@@ -99,11 +115,14 @@ export interface Basics {
   readonly verifyCsr?: ((csr: Uint8Array) => Promise<VerifiedRequest>) | undefined;
   readonly log: Log;
   readonly counts: Counts;
-  /** Runs the rotation job soon. */
+  /** Makes the job that advances rotations run soon. */
   readonly nudgeRotation: () => void;
 }
 
-/** The hosts, versions and authorities that are accepted now. A change of trust refreshes them together. */
+/**
+ * `Basics` plus the caches of the hosts, versions and certificate authorities that are accepted now. A change of trust
+ * refreshes these caches together.
+ */
 export interface Caches extends Basics {
   readonly registry: Registry;
   readonly reads: SharedReads;
@@ -113,8 +132,9 @@ export interface Caches extends Basics {
   readonly revocations: LiveRevocations;
 }
 
+/** The groups of components that `Using` can add, by name. */
 interface Subjects {
-  /** What a rotation waits for. */
+  /** The observations that decide whether a rotation may advance. */
   evidence: {
     /** Uses of versions and auth methods that a rotation is about to disable. */
     readonly evidence: EvidenceRecorder;

@@ -1,4 +1,10 @@
-/** Creates the hub from its ports, its database and its listeners. */
+/**
+ * The entry points of the hub, the Rollcall server, which the `rollcall` command calls to initialize, inspect and run
+ * it. This file connects the hub's logic to the real clock, randomness, files, database and network.
+ *
+ * `startHub` reads the key-encryption key, opens and migrates the database, assembles the hub, starts the background
+ * jobs, and opens the listeners. `runHub` also handles signals, and restarts the hub after a database failover.
+ */
 
 import { resolve } from 'node:path';
 import { RollcallError } from '@rollcall/core/errors';
@@ -77,22 +83,26 @@ export interface RunOptions extends DatabaseOptions, DashboardConfig, WebhookCon
   readonly trustRecord?: string | undefined;
   /** Replaces the address from `hub init`. A wildcard such as 0.0.0.0 only changes where the hub listens. */
   readonly listen?: string | undefined;
-  /** `HOST:PORT`; loopback by default. */
+  /** The `HOST:PORT` of the metrics listener. By default, it listens on loopback. */
   readonly metrics?: string | undefined;
   /** `HOST:PORT` for operators with tokens. By default, operators can only use the socket. */
   readonly operators?: string | undefined;
-  /** `HOST:PORT` for plain HTTP from a load balancer that ends TLS. */
+  /** `HOST:PORT` for plain HTTP from a load balancer that terminates TLS. */
   readonly tunnelListen?: string | undefined;
   readonly trustedProxies?: readonly string[] | undefined;
-  /** Set by the Helm chart. */
+  /** The path of the file in which the Helm chart describes the installation. Only the chart sets it. */
   readonly chartFile?: string | undefined;
   /** Rereads the configuration on SIGHUP. If omitted, SIGHUP reloads only the dashboard's certificate. */
   readonly reload?: (() => Promise<RunOptions>) | undefined;
 }
 
-/** Applies to all files that the process creates, such as the database and the operator socket. */
+/** The umask for all files that the process creates, such as the database and the operator socket. */
 const OWNER_ONLY = 0o177;
 
+/**
+ * Creates the keys and the database of a new hub (`rollcall hub init`). First checks the owner of the data directory,
+ * and sets the process's umask.
+ */
 export async function initHub(options: InitOptions): Promise<InitResult> {
   await assertSafeForRoot(options.dir);
   assertDataDirectoryOwner(options.dir, hubUserId(readFileInfo(options.dir)));
@@ -107,12 +117,13 @@ export async function initHub(options: InitOptions): Promise<InitResult> {
   });
 }
 
+/** Signs a hub's request for a new intermediate CA with the offline CA root. It needs no running hub. */
 export function signAuthority(request: string, source: RootSource): SignedAuthority {
   const nowMs = createSystemClock().now();
   return signOffline(request, source, { nowMs, random: systemRandom, generateKeyPair: generateP256KeyPair });
 }
 
-/** Inspects a running or stopped hub without changing anything. */
+/** Inspects a running or stopped hub for `rollcall doctor`, and returns the findings. Changes nothing. */
 export async function examineHub(
   options: DatabaseOptions & {
     readonly dir: string;
@@ -133,7 +144,10 @@ export async function examineHub(
   };
 }
 
-/** Runs until SIGTERM or SIGINT, and resolves after a clean shutdown. A database failover restarts the hub. */
+/**
+ * Runs the hub until SIGTERM or SIGINT, and resolves after a clean shutdown. SIGHUP reloads the configuration. After a
+ * database failover, it starts a new hub in the same process. Rejects if a start fails.
+ */
 export async function runHub(options: RunOptions): Promise<void> {
   const signal = new Promise<'signal'>((resolve) => {
     process.once('SIGTERM', () => resolve('signal'));
@@ -167,7 +181,10 @@ export interface RunningHub {
   readonly operatorSocket: string;
   /** Resolves when another database server has taken over. The caller must then restart the hub. */
   readonly failedOver: Promise<void>;
-  /** Pass them to the hub that starts after a failover, because their writes may have failed or may still hang. */
+  /**
+   * The state to pass to the hub that starts after a failover. The file writers are reused because their writes may
+   * have failed or may still hang, and the key file because its KMS may be unavailable.
+   */
   readonly writers: {
     readonly trustStorage: TrustStorage;
     readonly checkpoints: Checkpoints;
@@ -175,9 +192,15 @@ export interface RunningHub {
   };
   /** Reloads the configuration, as on SIGHUP. An invalid configuration is logged and ignored. */
   reload(): Promise<void>;
+  /** Closes the listeners, stops the jobs and closes the database. */
   stop(): Promise<void>;
 }
 
+/**
+ * Starts a hub, and resolves once it is listening. If the start fails after the database was opened, it stops the jobs
+ * and closes the database before it rejects. After a database failover, `previous` is the old hub, which keeps serving
+ * until the new one is assembled, and is then stopped.
+ */
 export async function startHub(
   options: RunOptions,
   previous?: Pick<RunningHub, 'writers' | 'stop'>,
@@ -195,7 +218,7 @@ export async function startHub(
   else if (!exists(paths.dir)) throw new RollcallError('hub_missing', { dir: paths.dir });
   const webhook = openWebhook(options);
   const { chartFile } = options;
-  // `startChart` reports a failure.
+  // Ignore a failure here, because `startChart` reports it.
   const cluster = chartFile === undefined ? undefined : await openOwnCluster(chartFile).catch(() => undefined);
   // `hub prepare` may have created the Secret a moment ago.
   if (cluster?.chart.createsKek && previous === undefined) await awaitFile(paths.kek);
@@ -221,7 +244,7 @@ export async function startHub(
     throw asDatabaseError(error, options.database ?? paths.database);
   };
   // The last write of liveness may fail, for example on a full disk. The database must be closed anyway.
-  const end = async () => {
+  const stopJobsAndClose = async () => {
     try {
       await outbound?.stop();
       await jobs?.stop();
@@ -250,12 +273,14 @@ export async function startHub(
       nudgeRotation: () => jobs?.nudge(),
       openFiles: readOpenFilesLimit(),
       ask: {
-        replica: async (token, as, host) => asked(ask).replica(token, as, host),
-        host: async (target, token) => asked(ask).host(target, token),
-        url: async (target, token) => asked(ask).url(target, token),
+        replica: async (token, as, host) => requireAskVerifier(ask).replica(token, as, host),
+        host: async (target, token) => requireAskVerifier(ask).host(target, token),
+        url: async (target, token) => requireAskVerifier(ask).url(target, token),
       },
     });
     hub.wrappedKek = keyFile.wrapped;
+    // A hub without hosts or pools refuses to start if an optional component fails. A hub that is in use, or that
+    // restarts after a failover, starts without that component.
     const isStrict = previous === undefined && (await isUnused(hub));
     if (isStrict) assertUsable(webhook);
     const optional = createOptionalParts(hub, isStrict);
@@ -286,19 +311,19 @@ export async function startHub(
         try {
           await listeners.close();
         } finally {
-          await end().catch(failWithDatabaseError);
+          await stopJobsAndClose().catch(failWithDatabaseError);
         }
         log.info('the hub has stopped');
       },
     };
   } catch (error) {
     // Otherwise, the jobs and the open database would keep the process running.
-    await end();
+    await stopJobsAndClose();
     return failWithDatabaseError(error);
   }
 }
 
-/** The job is idle until the hub can read the chart's file. */
+/** Returns the job that applies the Helm chart's values. The job is idle until the hub can read the chart's file. */
 async function startChart(hub: Hub, optional: OptionalParts, file: string, paths: HubPaths): Promise<ChartJob> {
   const { followChart } = await import('./operations/chart/follow-chart.ts');
   let job: ChartJob | undefined;
@@ -313,7 +338,8 @@ async function startChart(hub: Hub, optional: OptionalParts, file: string, paths
   };
 }
 
-function asked(ask: AskVerifier | undefined): AskVerifier {
+/** Returns `ask`, or throws `hub_unreachable` if the hub is not listening yet. */
+function requireAskVerifier(ask: AskVerifier | undefined): AskVerifier {
   if (ask === undefined) throw new RollcallError('hub_unreachable');
   return ask;
 }
@@ -328,6 +354,7 @@ interface ListenParts {
   readonly isCorrupt: (() => boolean) | undefined;
 }
 
+/** Creates and opens all configured listeners, and returns their addresses. Closes them all if it fails. */
 async function listen(
   hub: Hub,
   jobs: Jobs,

@@ -1,6 +1,6 @@
 /**
- * Maps errors to HTTP responses. Authentication failures all get the same response; other errors become problem
- * documents (RFC 9457).
+ * Converts errors into the hub's HTTP responses. All authentication failures get an identical response, so that it
+ * reveals nothing about the cause. Other errors become problem documents (RFC 9457).
  */
 
 import { type ErrorCode, errorTable, RollcallError } from '@rollcall/core/errors';
@@ -29,7 +29,10 @@ export interface ErrorAnswer {
   readonly body: string;
 }
 
-/** Unexpected errors are logged and returned as `internal`. */
+/**
+ * Returns the response for any thrown value. An unexpected error is logged and answered as `internal`. Database
+ * failures are logged too. `requested` contains the names from the request, for use in the hint.
+ */
 export function toErrorAnswer(
   log: Log,
   error: unknown,
@@ -50,13 +53,14 @@ export function toErrorAnswer(
     headers: {
       'content-type': 'application/problem+json; charset=utf-8',
       ...(known.row.retryable ? { 'retry-after': String(known.details['retryAfterSeconds'] ?? 1) } : {}),
-      // The hub does not read the rest of the request.
+      // Close the connection, because the hub does not read the rest of the request.
       ...(known.code === 'too_large' ? { connection: 'close' } : {}),
     },
     body: JSON.stringify(toProblem(known, at.requestId, requested)),
   };
 }
 
+/** Sends the response of `toErrorAnswer` through Fastify. */
 export function answerError(log: Log, error: unknown, request: FastifyRequest, reply: FastifyReply): FastifyReply {
   const at = { requestId: request.id, route: request.routeOptions.url ?? '' };
   const { status, headers, body } = toErrorAnswer(log, error, at, readRequestedNames(request));
@@ -71,6 +75,7 @@ const unauthenticatedAnswer: ErrorAnswer = {
   body: unauthenticatedBody,
 };
 
+/** Returns the problem document for an error, including its code, its details and a hint about what to do next. */
 export function toProblem(error: RollcallError, requestId: string, requested?: Names): Problem {
   const { status, text } = error.row;
   return {
@@ -98,7 +103,10 @@ function toRollcallError(error: unknown): RollcallError {
   return new RollcallError(fastifyCodes[code] ?? otherwise, details, { cause: error });
 }
 
-/** Name, code and the first stack frames. The message may contain a secret, even in a line that looks like a frame. */
+/**
+ * Describes an error for the log by its name, its code and its first six stack frames. Omits the message, which may
+ * contain a secret, even in a line that looks like a stack frame.
+ */
 export function describeWithoutMessage(error: unknown): string {
   if (!(error instanceof Error)) return typeof error;
   const { name, code = '', message, stack = '' } = error as NodeJS.ErrnoException;

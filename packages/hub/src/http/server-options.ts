@@ -1,4 +1,7 @@
-/** Options that every HTTP listener of the hub shares. */
+/**
+ * The Node, TLS, Fastify and Ajv (JSON schema validation) options that the hub's HTTP listeners share. Most of them
+ * replace defaults that are too permissive, or too slow for a server with many long-lived agent connections.
+ */
 
 import { constants } from 'node:crypto';
 import type { Server } from 'node:http';
@@ -10,8 +13,8 @@ import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest } from
 import { answerError } from './errors.ts';
 
 /**
- * Node keeps idle connections open for only 5 s by default, so that every heartbeat would need a new handshake. By
- * default, it also checks timeouts too rarely to stop slow senders.
+ * Limits and timeouts for Node's HTTP server. By default, Node keeps idle connections open for only 5 s, so every
+ * heartbeat would need a new handshake. It also checks timeouts too rarely to stop slow senders.
  */
 export const httpOptions = {
   maxHeaderSize: limits.headerBytes,
@@ -21,24 +24,27 @@ export const httpOptions = {
   connectionsCheckingInterval: limits.connectionsCheckingMs,
 } as const;
 
-/** By default, an unfinished handshake may hold a connection for two minutes. */
+/**
+ * `httpOptions` plus the TLS settings. Node's default would let an unfinished handshake hold a connection for two
+ * minutes.
+ */
 export const tlsOptions = {
   ...httpOptions,
   minVersion: 'TLSv1.3',
   handshakeTimeout: limits.handshakeTimeoutMs,
-  // A resumed session has no peer certificate to check, and saves almost nothing.
+  // Disable session tickets: a resumed session has no peer certificate to check, and saves almost nothing.
   secureOptions: constants.SSL_OP_NO_TICKET,
-  // Never the system's roots.
+  // Never trust the operating system's root certificates.
   ca: [] as string[],
 } as const;
 
 /**
- * The handshake succeeds with any client certificate or none, so that a host with an expired one can still renew it.
- * `authenticate` judges the certificate for each request.
+ * The TLS options of the listener for hosts. The handshake succeeds with any client certificate or none, so that a host
+ * with an expired certificate can still renew it. `authenticate` validates the certificate for each request.
  */
 export const fleetTlsOptions = { ...tlsOptions, requestCert: true, rejectUnauthorized: false } as const;
 
-/** PEM. */
+/** A certificate chain and its private key, both in PEM. */
 export interface ServerTls {
   readonly certificate: string;
   readonly key: string;
@@ -54,7 +60,10 @@ type Validator = ReturnType<ReturnType<BuildCompilerFromPool>>;
 /** Shared by all listeners, so that each schema is compiled once. */
 const buildCompiler = AjvCompiler();
 
-/** Compiles the schema of a route at its first request. Compiling all of them takes a fifth of the hub's start. */
+/**
+ * Compiles a route's schema at its first request, because compiling all of them takes a fifth of the hub's startup
+ * time.
+ */
 const buildLazyValidator: BuildCompilerFromPool = (schemas, options) => (route) => {
   let compiled: Validator | undefined;
   const validate = ((data: unknown) => {
@@ -82,21 +91,24 @@ export const fastifyOptions = {
 };
 
 /**
- * Settings that Fastify does not expose. By default, Node silently drops headers after the first 2,000, which could
- * hide a second credential. The total header size is already limited.
+ * Applies the server settings that Fastify does not expose: the socket timeout, and no limit on the number of headers.
+ * By default, Node silently drops headers after the first 2,000, which could hide a second credential. The total header
+ * size is already limited.
  */
 export function harden(server: Server): void {
   server.maxHeadersCount = 0;
   server.timeout = limits.socketSilentMs;
 }
 
-/** Values of a wrong type are rejected and never converted. Unknown fields are ignored. */
+/**
+ * Options for request validation. Values of a wrong type are rejected and never converted. Unknown fields are ignored.
+ */
 export const ajvOptions = {
   coerceTypes: false,
   removeAdditional: false,
   useDefaults: false,
   strict: false,
-  // Checking our own schemas and shortening the generated code would take a tenth of the hub's start.
+  // Validating the hub's own schemas and optimizing the generated code would take a tenth of the hub's startup time.
   validateSchema: false,
   code: { optimize: false },
 } as const;

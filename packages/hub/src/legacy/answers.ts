@@ -1,13 +1,18 @@
 /**
- * Adds the fields of release e74c039 to the responses of the operator API. A request does not say which release its
- * author knew, so every response has both names. A field that kept its name has today's values.
+ * Keeps scripts for the first release (e74c039) working, by adding that release's field names to the responses of the
+ * operator API. For example, `life` is now `incarnation`, `rung` is `authMethod`, `anchor` is `trustSource`, and `step`
+ * is `revision`. A request does not say which release it was written for, so every response contains both names. A
+ * field whose name has not changed contains the current values.
  */
 import { fillIn, type Problem, templatesOf } from '@rollcall/core/wording';
 import type { AnswerOf, routes } from '@rollcall/protocol';
 
 type Answer<Name extends keyof typeof routes> = AnswerOf<(typeof routes)[Name]>;
 
-/** Agents used derived tokens then, and use certificates now. */
+/**
+ * The old name of each auth method. `mtls` maps to `derived`, because agents used derived tokens in the first release,
+ * and use certificates now.
+ */
 export const rungOf = { 'shared-token': 'fleet-token', 'host-token': 'host-token', mtls: 'derived' } as const;
 const anchorOf = { 'join-token': 'enrolment', 'first-use': 'first-use', operator: 'operator' } as const;
 const credentials: ReadonlyMap<string, string> = new Map(Object.entries({ ...rungOf, ...anchorOf }));
@@ -67,7 +72,7 @@ function explain(problem: Problem, name: string, nowMs: number): readonly string
   return templatesOf(problem).map((template) => fillIn(template, problem, name, nowMs));
 }
 
-/** By the name of the route. */
+/** For each route that needs old fields, a function that returns the response with those fields added. */
 export const withOldFields = {
   readiness: (answer: Answer<'readiness'>, nowMs: number) => ({
     ...answer,

@@ -1,6 +1,8 @@
 /**
- * Converts a database of the first release, which ran only on SQLite. The copy is durable before anything changes, and
- * the conversion is one transaction. So a crash leaves the old database or the new one.
+ * Converts a database of the first release, which ran only on SQLite, to the current schema. The hub first saves a
+ * durable copy of the old database. It then drops the old tables, creates schema 1, copies the rows as
+ * `table-conversions.ts` describes, and runs the remaining migrations, all in one transaction. A crash therefore leaves
+ * either the old database or the new one.
  */
 import { dirname, join } from 'node:path';
 import { RollcallError } from '@rollcall/core/errors';
@@ -24,11 +26,15 @@ interface Deps {
   readonly vault: Vault;
   readonly clock: Pick<Clock, 'now'>;
   readonly log: Log;
-  /** No file shows that a later release has used this data. */
+  /** Whether no file shows that a later release has already used this data. */
   readonly isFirstUpgrade?: boolean;
 }
 
-/** `db` is the open `file`. The caller must hold the hub's lock, and must have checked the key-encryption key. */
+/**
+ * Converts the database in place, after saving a copy next to `file`. `db` must be the open `file`. The caller must
+ * hold the hub's lock, and must have checked the key-encryption key. Throws `database_not_convertible`, before changing
+ * anything, if the data matches one of the `obstacles`. Damaged rows remain unreadable.
+ */
 export async function convertDatabase(
   db: Db,
   file: string,
@@ -44,7 +50,8 @@ export async function convertDatabase(
     log.info('converting the database of an earlier release', { from: FIRST_RELEASE, copy });
     const omitted = old.prepare('select id from rotations where secret = ?').all([RANDOM_TOKEN_ROTATION]);
     const omittedRotations = (omitted as { id: string }[]).map(({ id }) => id);
-    // Today, the hub connects to every host that has an address. So the audit record keeps those that it never used.
+    // The current hub connects to every host that has an address. So the conversion drops the addresses that the old
+    // hub never connected to, and the audit record lists them.
     const unused = old.prepare('select id, address from hosts where reach = ? and address is not null').all(['pull']);
     const unusedAddresses = (unused as { id: string; address: string }[]).map(({ id, address }) => `${id} ${address}`);
     const damaged = await transact(db, async (tx) => {
@@ -78,13 +85,13 @@ export async function convertDatabase(
 /** Tables that have no conversion of their own. */
 const otherTables = ['rotation_terms', 'schema_version', 'spent_challenges', 'token_counts', 'trust_changes'];
 
-/** Leaves the tables of other programs, such as a replication tool. */
+/** Drops the old hub's tables. Keeps the tables of other programs, such as a replication tool. */
 async function dropSchema(tx: Tx): Promise<void> {
   const parentsFirst = new Set([...conversions.map(({ from }) => from), ...otherTables]);
   for (const table of [...parentsFirst].reverse()) await sql`drop table ${sql.table(table)}`.execute(tx);
 }
 
-/** Returns the number of damaged rows. */
+/** Copies the rows of one conversion, and returns the number of damaged rows. */
 async function convertTable(tx: Tx, old: SqliteDatabase, vault: Vault, conversion: Conversion): Promise<number> {
   const { from, to: table, where = 'true' } = conversion;
   const described = await sql<{ name: string }>`select name from pragma_table_info(${table})`.execute(tx);
@@ -107,6 +114,7 @@ async function convertTable(tx: Tx, old: SqliteDatabase, vault: Vault, conversio
   return damaged;
 }
 
+/** Returns the new row. It gets a valid MAC only if all old rows that it was built from are intact. */
 function convertRow(conversion: Conversion, columns: readonly string[], stored: Row, sources: OldRows): Row {
   const { from, to, renamed = {}, values = {}, set } = conversion;
   const old = sources.open(from, stored);

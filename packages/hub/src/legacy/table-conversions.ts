@@ -1,6 +1,10 @@
 /**
- * How the tables of the first release become those of schema 1. Later migrations do the rest, so this file never changes
- * with the schema. Counts of token uses are left out: quiet windows start again, with what upgraded agents report.
+ * Describes how the tables of the first release become those of schema 1. `convert-database.ts` applies these rules.
+ * Later migrations do the rest, so this file never changes with the schema. In the old tables, `life` means
+ * incarnation, `rung` means auth method, and `generations` are the versions of the master key.
+ *
+ * The counts of token uses are not converted. Quiet windows (the time for which an old version must be unused)
+ * therefore start again, based on what upgraded agents report.
  */
 import { utf8 } from '@rollcall/core/bytes';
 import type { Schema } from '../database/schema.ts';
@@ -11,7 +15,10 @@ import { MASTER, versionPlace } from '../secrets/versions/secrets.ts';
 import { FIRST_RELEASE } from './first-schema.ts';
 import type { Fields, OldRows } from './old-rows.ts';
 
-/** A new column takes its value from `set`, else from the old column in `renamed` or of the same name, else `null`. */
+/**
+ * How the rows of one old table become rows of a new table. A new column takes its value from the first of these that
+ * applies: the result of `set`, the old column given in `renamed`, the old column with the same name, or `null`.
+ */
 export interface Conversion {
   readonly from: string;
   readonly to: keyof Schema;
@@ -19,22 +26,28 @@ export interface Conversion {
   readonly where?: string;
   /** Old column names by new name. */
   readonly renamed?: Readonly<Record<string, string>>;
-  /** New values by old value, for each new column. Other values stay. */
+  /** For each new column, the new values by old value. Values that are not listed stay unchanged. */
   readonly values?: Readonly<Record<string, Readonly<Record<string, string>>>>;
   readonly set?: (row: Fields, old: OldRows) => Fields;
 }
 
-/** `host-token` meant only random tokens, and `derived` the others. Today one auth method covers both. */
+/**
+ * In the first release, `host-token` meant only random tokens, and `derived` meant tokens derived from the master key.
+ * The current auth method `host-token` covers both.
+ */
 const authMethods = { 'fleet-token': 'shared-token', derived: 'host-token' };
 const proofs = { enrolment: 'join-token' };
 
-/** Today, the rotation of that name would lock out every host without mTLS. */
+/**
+ * The old name of a rotation that disables random host tokens. It is not converted, because disabling the current auth
+ * method `host-token` would lock out every host without mTLS.
+ */
 export const RANDOM_TOKEN_ROTATION = 'rung:host-token';
 
-/** A key has one state today. */
+/** An SQL condition that skips approved keys, because a key can have only one state in the new schema. */
 const isNotApproved = '(host, fingerprint) not in (select id, coalesce(approved_fingerprint, 0) from hosts)';
 
-/** In an order that satisfies the foreign keys. */
+/** All conversions, in an order that satisfies the foreign keys. */
 export const conversions: readonly Conversion[] = [
   { from: 'meta', to: 'meta', where: "key not in ('token_counter', 'rung_sightings')" },
   { from: 'operators', to: 'operators' },
@@ -82,7 +95,8 @@ export const conversions: readonly Conversion[] = [
     set: observedKey,
   },
   {
-    // Reports were only in memory. Without a row, rotations would assume that the host has no listener or token file.
+    // The old hub kept reports only in memory. Without a row, rotations would assume that the host has no listener or
+    // token file.
     from: 'hosts',
     to: 'host_reports',
     where: 'id in (select host from pins)',
@@ -137,7 +151,10 @@ export const conversions: readonly Conversion[] = [
   },
 ];
 
-/** Each query finds data for which today's hub could only lock out a host, or accept what an operator has refused. */
+/**
+ * Queries for data that cannot be converted safely, each with a hint for the operator. With such data, the current hub
+ * would have to lock out a host, or accept something that an operator has refused.
+ */
 export const obstacles: readonly { readonly query: string; readonly hint: string }[] = [
   {
     query: `select 1 from rotations join rotation_terms on rotation = id
@@ -154,7 +171,10 @@ export const obstacles: readonly { readonly query: string; readonly hint: string
   },
 ];
 
-/** SQL. The rule of a host sorts after the fleet's, whose scope is empty. */
+/**
+ * Returns an SQL expression for whether the row's host may use this old auth method. A host's own rule takes
+ * precedence, because it sorts after the fleet's rule, whose scope is empty.
+ */
 function isAccepted(rung: string): string {
   return `coalesce((select accepted from rung_rules where rung = '${rung}' and scope in (host, '') order by scope desc), 1)`;
 }
@@ -167,7 +187,10 @@ function hubKey({ kid }: Fields, old: OldRows): Fields {
   return { server_key_ciphertext: old.move(oldAuthorityPlace('server_key'), place, key) };
 }
 
-/** The root issued certificates itself. It continues to, until an operator rotates the authority. */
+/**
+ * Converts the old CA root into version 1 of the authority. It issued certificates directly, without an intermediate,
+ * and continues to do so until an operator rotates the authority.
+ */
 function authority({ key_ciphertext: key }: Fields, old: OldRows): Fields {
   const key_ciphertext = old.move(oldAuthorityPlace('key'), authorityKeyPlace(1), key);
   return { version: 1, state: 'issuing', sequence: 1, key_ciphertext };
@@ -187,19 +210,22 @@ function joinToken({ id: oldId, host, state, key_ciphertext: key }: Fields, old:
   return { id, key_ciphertext: old.move(from, joinTokenPlace(id), key) };
 }
 
-/** No rule can refuse only random tokens today, so those that a rule refused are revoked. */
+/** Revokes a random token that an old rule refused, because no current rule can refuse only random tokens. */
 function hostToken({ host, live }: Fields, old: OldRows): Fields {
   const ruleOf = (scope: Fields[string]) => old.find('rung_rules', { scope, rung: 'host-token' });
   return { live: (ruleOf(host) ?? ruleOf(''))?.['accepted'] === 0 ? 0 : live };
 }
 
-/** Agents of the first release called themselves 0.1.0, like those of the next one. */
+/** Corrects the agent version: agents of the first release reported 0.1.0, as those of the next release do. */
 function liveness({ rung, agent_version: version }: Fields): Fields {
   const agent_version = rung === 'derived' && version === '0.1.0' ? FIRST_RELEASE : version;
   return { bundle: '', reissuing: 0, reloading: 0, agent_version };
 }
 
-/** Master keys had no digest. A destroyed one gets the digest of a text that no token can be. */
+/**
+ * Adds the digest, which master key versions lacked. A destroyed version gets the digest of a text that cannot be a
+ * token.
+ */
 function masterVersion({ version, value_ciphertext: value }: Fields, old: OldRows): Fields {
   const place = versionPlace(MASTER, Number(version));
   const from = { ...place, table: 'generations' };
@@ -207,7 +233,7 @@ function masterVersion({ version, value_ciphertext: value }: Fields, old: OldRow
   return { digest, value_ciphertext: old.move(from, place, value) };
 }
 
-/** Besides the current version, only the new version of a running rotation had a value. */
+/** Derives the version's state. Only the current version and the new version of a running rotation had a value. */
 function tokenVersion({ secret, version, value_ciphertext: value }: Fields, old: OldRows): Fields {
   const place = versionPlace(String(secret), Number(version));
   const { current_version: current } = old.get('tokens', { name: secret });

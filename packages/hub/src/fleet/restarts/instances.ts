@@ -1,4 +1,9 @@
-/** The programs in the hosts' reports, as instances of their services. */
+/**
+ * Converts the programs that hosts report into *instances* of services, which `restart-turns.ts` uses to decide who may
+ * restart. A service's *restart budget* limits how many of its instances may be unavailable at the same time. A
+ * *restart slot* (`turn` in identifiers) is the hub's permission for one instance to restart. A program is *behind* if
+ * it must restart to load its current secrets.
+ */
 import { findSlotRule } from '@rollcall/core/internal/cutover';
 import type { Instance, ProgramSecret } from '@rollcall/core/internal/restarts';
 import { isHostFresh } from '@rollcall/core/liveness';
@@ -10,18 +15,29 @@ import type { ProgramRecord, TokenFileReport } from '../../secrets/evidence/toke
 import type { LiveSecrets } from '../../secrets/versions/live-secrets.ts';
 import { type HostEntry, lastSeenAt } from '../registry/host-entry.ts';
 
+/** One program on one host, combined from all token files that list it. */
 export interface HostInstance extends Instance {
-  /** `SECRET SERVICE` for each of its secrets. Instances that share one of these share a budget. */
+  /**
+   * The service keys, `SECRET SERVICE`, one for each of its secrets. Instances with a common key share a restart
+   * budget.
+   */
   readonly keys: readonly string[];
   readonly tokenFiles: readonly string[];
   readonly secrets: readonly ProgramSecret[];
+  /**
+   * The batch size of a rotation that is switching this instance, or 1. It raises the restart budget if it is larger.
+   */
   readonly batch: number;
-  /** Its report is about the assignments that its host should have now. */
+  /** Whether the program's report refers to the assignments that its host should have now. */
   readonly isReportCurrent: boolean;
-  /** It is up with those assignments, and has passed its probe if it has one. */
+  /** Whether the program is up with those assignments, and has passed its probe if it has one. */
   readonly isBack: boolean;
+  /** Whether the hub inferred this program, because its agent is older than 0.5 and does not report programs. */
   readonly isInferred: boolean;
-  /** Set while the cutover of one of its secrets replaces the restart budget. */
+  /**
+   * Set while a cutover of one of its secrets overrides the restart budget. With `together`, all instances restart at
+   * once. With `withheld`, they wait until the cutover's set commands have run.
+   */
   readonly cutover?: ReturnType<typeof findSlotRule>;
 }
 
@@ -30,21 +46,25 @@ export interface InstanceSources {
   readonly reports: Pick<HostReports, 'of'>;
   readonly secrets: Pick<LiveSecrets, 'rotation' | 'cutovers'>;
   readonly hasTurn: (host: string, program: string) => boolean;
-  /** The hub started so recently that a restart from before may still be running. */
+  /** Whether the hub started so recently that a restart which it does not know about may still be running. */
   readonly isHubNew: () => boolean;
 }
 
 type Part = { readonly file: TokenFileReport; readonly program: ProgramRecord };
 
-/** The instances on a host that matter to the restart budget. */
+/**
+ * Returns the instances on a host that count toward restart budgets: all instances of an active host, and those of a
+ * suspended host that hold a restart slot.
+ */
 export function listInstances(sources: InstanceSources, entry: HostEntry): HostInstance[] {
   if (entry.status === 'active') return listReported(sources, entry);
   if (entry.status !== 'suspended') return [];
-  // A suspension does not stop a restart. For agents from before 0.5, it still ends the turn, as released.
+  // Suspending a host does not stop a running restart, so its slot still counts. For agents older than 0.5, a
+  // suspension releases the slot, as it did in those releases.
   return listReported(sources, entry).filter(({ hasTurn, isInferred }) => hasTurn && !isInferred);
 }
 
-/** The units that a command on this host wants to restart. */
+/** Returns an instance for each unit that an operator's command on this host has asked to restart. */
 export function listAsked(
   { hasTurn }: Pick<InstanceSources, 'hasTurn'>,
   entry: HostEntry,
@@ -65,7 +85,7 @@ export function listTied(own: HostInstance, local: readonly HostInstance[]): Hos
   return local.filter((other) => isTied(other) && !other.keys.some((key) => own.keys.includes(key)));
 }
 
-/** Leaves out the token files whose secret is not assigned to the host. */
+/** Returns one instance for each reported program. Ignores token files whose secret is not assigned to the host. */
 function listReported(sources: InstanceSources, entry: HostEntry): HostInstance[] {
   const { tokenFiles, services } = sources.reports.of(entry.id, entry.incarnation);
   const parts = tokenFiles.flatMap((file) =>
@@ -76,6 +96,7 @@ function listReported(sources: InstanceSources, entry: HostEntry): HostInstance[
   );
 }
 
+/** Combines what each of a program's token files (`own`) reports about it into one instance. */
 function toInstance(
   { clock, secrets, hasTurn, isHubNew }: InstanceSources,
   entry: HostEntry,
@@ -88,7 +109,8 @@ function toInstance(
     const wanted = assignmentOf(entry, file.secret)?.wanted;
     const isDue = program.isBehind && file.restartsAtSwitch === true;
     const cutover = secrets.cutovers().get(file.secret);
-    // The slot goes out with the delivery, so the program need not have reported that it is behind.
+    // In a cutover, the restart slot is sent together with the new secret, so the program may not have reported yet
+    // that it is behind.
     const mayBeBehind = wanted !== undefined && (program.isBehind || program.revision !== wanted.revision);
     const isInCutover = mayBeBehind && rotation !== undefined && cutover?.rotation === rotation.id;
     return {
@@ -102,14 +124,15 @@ function toInstance(
       isDue,
     };
   });
-  // The agent looks at one token file after another, so they can disagree for a moment.
+  // The agent checks its token files one after another, so their reports can disagree for a moment.
   const { program } = own.find((part) => part.program.state !== 'up') ?? own[0];
   const silentMs = clock.now() - Math.min(...own.map((part) => part.program.silentSinceMs ?? Infinity));
   const isSilent = silentMs > -Infinity;
-  const isDead = hasTurn(entry.id, program.id) && silentMs >= ANSWER_WITHIN_MS;
+  const hasMissedProbeDeadline = hasTurn(entry.id, program.id) && silentMs >= ANSWER_WITHIN_MS;
   const isBehind = parts.some((part) => part.program.isBehind);
   const isReportCurrent = parts.every((part) => part.program.revision === part.wanted?.revision);
-  // Any later heartbeat will do, so that a host that cannot apply its assignment does not hold up the others.
+  // Any heartbeat after the assignment counts as an answer, so that a host that cannot apply its assignment does not
+  // block the others.
   const isUnheard = parts.some(
     ({ program: { revision }, wanted }) =>
       wanted !== undefined &&
@@ -120,7 +143,8 @@ function toInstance(
   const batches = parts.map(({ running, isDue }) => (isDue && running?.phase === 'switch' ? running.terms.batch : 1));
   return {
     ...program,
-    state: program.state === 'up' && isSilent && !isBehind ? (isDead ? 'failed' : 'crashed') : program.state,
+    state:
+      program.state === 'up' && isSilent && !isBehind ? (hasMissedProbeDeadline ? 'failed' : 'crashed') : program.state,
     isSilent: isSilent && isBehind,
     isUnheard,
     isBehind,
@@ -155,6 +179,10 @@ function toInstance(
 /** How long a restarted program may take to answer its probe. */
 export const ANSWER_WITHIN_MS = 45_000;
 
+/**
+ * Returns whether a probe of the current revision showed that the service accepts and refuses the assigned versions,
+ * and refuses a random token.
+ */
 function hasPassed(
   { probe }: ReportedService,
   wanted: { readonly revision: number; readonly accept: readonly number[]; readonly refuse: readonly number[] },
@@ -171,12 +199,15 @@ function keyOf({ secret }: TokenFileReport, { service }: ProgramRecord): string 
   return `${secret} ${service}`;
 }
 
-/** Which hosts have instances of each service, so that a heartbeat need not visit the whole fleet. */
+/** An index of the hosts that have instances of each service key, so that a heartbeat need not scan the whole fleet. */
 export class ServiceIndex {
   readonly #services = new Map<string, { readonly hosts: Set<string>; instances: number }>();
   readonly #keys = new Map<string, readonly string[]>();
 
-  /** Call with each new report of a host. */
+  /**
+   * Replaces the host's entries with those in `report`, or removes them if it is `undefined`. Call it for each new
+   * report.
+   */
   note(host: string, report: HostReport | undefined): void {
     for (const key of this.#keys.get(host) ?? []) {
       const service = this.#services.get(key);
@@ -196,15 +227,17 @@ export class ServiceIndex {
     else this.#keys.set(host, keys);
   }
 
+  /** Returns whether the host has reported any instance. */
   has(host: string): boolean {
     return this.#keys.has(host);
   }
 
+  /** Returns the hosts that have an instance with this service key. */
   hostsOf(key: string): Iterable<string> {
     return this.#services.get(key)?.hosts ?? [];
   }
 
-  /** Includes instances on hosts that are not active. */
+  /** Returns the number of instances with this service key, including those on hosts that are not active. */
   sizeOf(key: string): number {
     return this.#services.get(key)?.instances ?? 0;
   }

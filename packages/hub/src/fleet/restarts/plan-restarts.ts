@@ -1,4 +1,9 @@
-/** Which services a rotation would restart, and how long that would take. */
+/**
+ * Predicts, for the plan of a rotation, which services it would restart, how long that would take, and which instances
+ * would block it. A service's *restart budget* limits how many of its instances may be unavailable at once. A program's
+ * `handover` says what happens to its port during a restart: it `closes`, a front (Rollcall's proxy) `holds` requests,
+ * or the new process `overlaps` with the old one.
+ */
 import { USUAL_RESTART_MS } from '@rollcall/core/internal/restarts';
 import { DEFAULT_BUDGET, handovers, MAX_TIED_UNITS, type Program, sizeOfBudget } from '@rollcall/core/internal/run';
 import type { Blocker } from '@rollcall/core/rotation';
@@ -13,25 +18,31 @@ type Restarted = Pick<
   Program,
   'service' | 'handover' | 'holdsOnDemand' | 'budget' | 'restartMs' | 'stopMs' | 'unhonored' | 'tiedUnits'
 > & {
-  /** Absent if the agent does not name its programs. */
+  /** The program's id. Absent if the agent does not report individual programs. */
   readonly id?: string;
+  /** How many times the program restarts during one rotation. */
   readonly times: number;
   readonly front?: (typeof fronts)[number] | undefined;
 };
 
-/** The one that callers notice most comes first. */
+/** The kinds of fronts. The kind whose effect callers notice most comes first. */
 const fronts = ['hold', 'listen'] as const;
 
-/** A verifier restarts to accept the new version, to send it, and to refuse the old one. */
+/** A verifier restarts three times: to accept the new version, to send it, and to refuse the old one. */
 const VERIFIER_RESTARTS = 3;
 
+/**
+ * Returns the services on active hosts that a rotation of `secret` would restart, sorted by name. Where the instances
+ * of a service differ, the result describes the worst case. `batch` is the rotation's batch size.
+ */
 export function planRestarts({ registry, reports }: Using<'evidence'>, secret: string, batch = 1): PlannedRestart[] {
   const all: Restarted[] = [];
   for (const entry of registry.entries()) {
     if (entry.status !== 'active' || !hasToken(entry, secret)) continue;
     const { tokenFiles } = reports.of(entry.id, entry.incarnation);
     const own = filterBySecret(tokenFiles, secret).flatMap((file) => listRestarted(file, tokenFiles));
-    // A program appears under each of its files, as with the user of a login in one and its password in another.
+    // Count each program once, with its highest number of restarts. A program is listed under each of its files, for
+    // example if one file contains the user name of a login and another its password.
     const mostOftenLast = own.toSorted((a, b) => a.times - b.times);
     all.push(...new Map(mostOftenLast.map((one) => [one.id ?? one, one])).values());
   }
@@ -62,7 +73,11 @@ export function planRestarts({ registry, reports }: Using<'evidence'>, secret: s
   return services.sort((a, b) => a.service.localeCompare(b.service));
 }
 
-/** The ended instances that leave no room in the budget for the planned restarts, or only one healthy instance. */
+/**
+ * Returns an `instance_down` blocker for each instance that would block the planned restarts: crashed instances that
+ * use up their service's restart budget, and stopped instances of a service that has only one other instance, if that
+ * instance closes its port while it restarts.
+ */
 export function predictDownInstances(
   { registry, reports, clock }: Using<'evidence'>,
   secret: string,
@@ -92,35 +107,41 @@ export function predictDownInstances(
   });
 }
 
-/** With `--listen`, a token file of the program or its front checks tokens, though perhaps those of another secret. */
+/**
+ * Returns the kind of the program's front, or `undefined` if its port closes during a restart. The kind is `listen` if
+ * a token file of the program or its front checks tokens, even those of another secret.
+ */
 function frontOf({ id, service, handover }: Program, onHost: readonly TokenFileReport[]): Restarted['front'] {
   if (handover === 'closes') return undefined;
   const isOwn = ({ name, programs }: TokenFileReport) => name === service || programs?.some((one) => one.id === id);
   return onHost.some((file) => file.checksTokens && isOwn(file)) ? 'listen' : 'hold';
 }
 
+/** Returns the running programs that a change of this token file restarts. */
 function listRestarted(file: TokenFileReport, onHost: readonly TokenFileReport[]): Restarted[] {
   const { name, programs = [], restartsAtSwitch = false, checksTokens, store } = file;
   const times = restartsAtSwitch ? 1 : VERIFIER_RESTARTS;
   const running = programs
     .filter(({ endedAtMs }) => endedAtMs === undefined)
     .map((one) => ({ ...one, times, front: frontOf(one, onHost) }));
-  // Earlier agents and wrappers say only that something restarts.
+  // Older agents and wrappers report only that something restarts, so count one program named after the token file.
   const isUnnamed =
     file.skipsTurns === true || (restartsAtSwitch && file.programs === undefined && store === undefined);
   const handover = checksTokens === true ? 'holds' : 'closes';
   return isUnnamed ? [...running, { service: name, handover, budget: DEFAULT_BUDGET, times }] : running;
 }
 
-/** By default, how long an instance must stay up before the next turn: without a port, and with one. */
+/** How long an instance must stay up by default before the next one may restart: if its port closes, and otherwise. */
 const STAY_UP_MS = { closes: 30_000, other: 5_000 } as const;
 
-/** Services restart side by side, so the slowest one counts. */
+/**
+ * Returns the estimated duration of the planned restarts. Services restart in parallel, so this is the slowest one's.
+ */
 export function estimateRestartsMs(restarts: readonly PlannedRestart[]): number {
   const durations = restarts.map(
     ({ instances, atOnce, times, handover, holdsOnDemand, restartMs = USUAL_RESTART_MS }) => {
-      const turnMs = restartMs + STAY_UP_MS[handover === 'closes' && !holdsOnDemand ? 'closes' : 'other'];
-      return times * Math.ceil(instances / atOnce) * turnMs;
+      const slotMs = restartMs + STAY_UP_MS[handover === 'closes' && !holdsOnDemand ? 'closes' : 'other'];
+      return times * Math.ceil(instances / atOnce) * slotMs;
     },
   );
   return Math.max(0, ...durations);

@@ -1,7 +1,12 @@
 /**
- * Grants and ends the turns of programs to restart, by the rules in `core/rotation/pacing/restarts.ts`. A turn is a row
- * for each service key of its program. Only a transaction grants one, so an outdated cache can delay a restart, but not
- * allow one too many.
+ * Grants and releases restart slots, by the rules in `core/rotation/pacing/restarts.ts`. A restart slot (`turn` in
+ * identifiers) is the hub's permission for one program to restart. Slots enforce each service's *restart budget*, the
+ * number of its instances that may be unavailable at the same time.
+ *
+ * Each heartbeat calls `take`. A program that must restart gets a slot if no other instance is an *obstacle*, and keeps
+ * the slot until it is healthy again, stopped or removed. A slot is stored as one row for each of the program's service
+ * keys (`SECRET SERVICE`). Only a transaction grants a slot, so an outdated cache can delay a restart, but cannot allow
+ * one too many.
  */
 
 import type { Instance } from '@rollcall/core/internal/restarts';
@@ -32,6 +37,7 @@ interface Deps extends Pick<InstanceSources, 'clock' | 'reports' | 'secrets'> {
   readonly services: ServiceIndex;
 }
 
+/** One row of `restart_turns`. `row` is its primary key, and `key` is its service key. */
 interface Turn {
   readonly row: string;
   readonly key: string;
@@ -39,22 +45,25 @@ interface Turn {
   readonly program: string;
 }
 
+/** For services with at least this many instances, a found obstacle is cached for up to `OBSTACLE_KEPT_MS`. */
 const LARGE_SERVICE = 50;
 const OBSTACLE_KEPT_MS = 1_000;
 
+/** Returns a `RestartTurns` that has loaded the stored slots. */
 export async function createRestartTurns(deps: Deps): Promise<RestartTurns> {
   const turns = new RestartTurns(deps);
   await turns.reload();
   return turns;
 }
 
+/** This replica's cache of the restart slots, and the decisions about them. */
 export class RestartTurns {
   readonly #deps: Deps;
   readonly #sources: InstanceSources;
   #byHost: ReadonlyMap<string, readonly Turn[]> = new Map();
   #byKey: ReadonlyMap<string, readonly Turn[]> = new Map();
   #ended = 0;
-  /** By service and terms: what a waiting instance of a large service has just found. */
+  /** The obstacle that a waiting instance of a large service has just found, by service keys and restart settings. */
   readonly #obstacles = new Map<string, Instance>();
   #obstaclesUntilMs = 0;
 
@@ -66,8 +75,10 @@ export class RestartTurns {
   }
 
   /**
-   * The programs that a host may restart now, after its report was recorded. Returns a promise only if a turn begins or
-   * ends. The programs in `held` get no new turn.
+   * Grants and releases the host's restart slots, and returns the programs that it may restart now. Call it after the
+   * host's report was recorded. Returns a promise only if a slot is granted or released, in which case the write runs
+   * through `queue`. The programs in `held` get no new slot. `asked` lists the units that an operator's command on the
+   * host wants to restart.
    */
   take(
     entry: HostEntry,
@@ -88,12 +99,18 @@ export class RestartTurns {
     });
   }
 
-  /** According to the cache, like all methods below. */
+  /**
+   * Returns whether the program, or by default any program on the host, holds a slot. Like the queries below, this
+   * reads only the cache.
+   */
   hasTurn(host: string, program?: string): boolean {
     return this.#byHost.get(host)?.some((turn) => program === undefined || turn.program === program) === true;
   }
 
-  /** The instance on another host that keeps a program of this token file from restarting. */
+  /**
+   * Returns the instance that keeps a waiting program of this token file from restarting, or `undefined`. An instance
+   * on the same host is returned only if it has crashed or is stopped.
+   */
   findObstacle(entry: HostEntry, { name, problem }: TokenFileReport): Instance | undefined {
     if (problem !== 'token_file_restart_waiting') return undefined;
     return listInstances(this.#sources, entry)
@@ -105,7 +122,7 @@ export class RestartTurns {
       );
   }
 
-  /** For each asked turn that must wait, the host that it waits for. */
+  /** Returns, for each requested restart that must wait, the host of the instance that it waits for. */
   listHolders(entry: HostEntry, asked: readonly AskedTurn[]): { readonly id: string; readonly host: string }[] {
     const local = this.#listWithAsked(entry, asked);
     return local.flatMap((own) => {
@@ -114,7 +131,10 @@ export class RestartTurns {
     });
   }
 
-  /** The programs of a host that await a turn with a pending edit, while no other instance of a service of theirs is up. */
+  /**
+   * Returns the host's programs that are waiting for a slot, have a pending configuration edit, and belong to a service
+   * with no other instance up.
+   */
   listEditedAlone(entry: HostEntry): HostInstance[] {
     const local = listInstances(this.#sources, entry);
     const hasPeer = (own: HostInstance, key: string): boolean => {
@@ -127,12 +147,15 @@ export class RestartTurns {
     );
   }
 
-  /** The programs that have not come back in their turn. */
+  /** Returns the programs that did not become healthy after their restart, on the hosts that hold a slot. */
   listFailed(): HostInstance[] {
     return [...this.#byHost.keys()].flatMap((host) => this.#instancesOn(host).filter(hasFailed));
   }
 
-  /** Whether such a program reads this token file of a host. `who` is the host, or `HOST/TOKEN_FILE`. */
+  /**
+   * Returns whether a program from `listFailed` reads this token file of `secret`. `who` is a host id, or
+   * `HOST/TOKEN_FILE`.
+   */
   hasFailedAt(secret: string, { who, tokenFile = '' }: { readonly who: string; readonly tokenFile?: string }): boolean {
     const [host = '', name = tokenFile] = who.split('/');
     const reads = ({ tokenFiles, keys }: HostInstance): boolean =>
@@ -140,10 +163,13 @@ export class RestartTurns {
     return this.hasTurn(host) && this.#instancesOn(host).filter(hasFailed).some(reads);
   }
 
-  /** Increases when a turn has ended. */
+  /** Returns a counter that increases whenever a slot is released. */
   readonly countEnded = (): number => this.#ended;
 
-  /** The hosts that are worth waking then: for each service, as many waiting ones as its budget could admit. */
+  /**
+   * Selects the hosts to wake after a slot was released: for each service, as many waiting instances as its budget
+   * could admit.
+   */
   readonly selectNext = (hosts: readonly HostEntry[]): HostEntry[] => {
     const woken = new Map<string, number>();
     const isNext = ({ isBehind, hasTurn, budget, batch, keys: [key = ''] }: HostInstance): boolean => {
@@ -156,10 +182,12 @@ export class RestartTurns {
     return hosts.filter(({ id }) => this.#deps.services.has(id) && this.#instancesOn(id).filter(isNext).length > 0);
   };
 
+  /** Reads all slots from the database into the cache. */
   async reload(from: Db = this.#deps.db): Promise<void> {
     const rows = await from.selectFrom('restart_turns').selectAll().execute();
     const turns = rows.map(({ token_file: row, host }): Turn => {
-      // Before 0.5, a row had only the secret and the token file, which also names its service and its program.
+      // Before 0.5, a row contained only the secret and the token file, whose name is also that of the service and the
+      // program.
       const [secret, service = '', , program = service] = row.split(' ');
       return { row, key: `${secret} ${service}`, host, program };
     });
@@ -172,6 +200,7 @@ export class RestartTurns {
     this.#byKey = Map.groupBy(turns, ({ key }) => key);
   }
 
+  /** Repeats the decision with the slots that are stored now, and writes the result. */
   async #write(
     tx: Tx,
     entry: HostEntry,
@@ -188,52 +217,67 @@ export class RestartTurns {
     return granted;
   }
 
+  /**
+   * Returns the programs that may restart now (`granted`), the slots to store (`added`), and the slots to release
+   * (`ended`).
+   */
   #decide(
     entry: HostEntry,
     held: readonly string[],
     asked: readonly AskedTurn[],
   ): { granted: HostInstance[]; added: HostInstance[]; ended: Turn[] } {
-    // A restart that has begun must count, even if the hub has lost its turn or a deadline has replaced it.
+    // A restart that has begun must count as holding a slot, even if the hub has lost the slot or a deadline has
+    // bypassed it.
     const local = this.#listWithAsked(entry, asked).map((own) => ({
       ...own,
       hasTurn:
         own.state === 'restarting' || own.state === 'lost' || (own.hasTurn && !own.isBack && own.state !== 'stopped'),
     }));
     const granted: HostInstance[] = [];
-    const shareTurn = (own: HostInstance): void => {
+    const shareSlotWithTiedUnits = (own: HostInstance): void => {
       for (const tied of listTied(own, local)) local[local.indexOf(tied)] = { ...tied, hasTurn: true };
     };
-    for (const own of local.filter(({ hasTurn }) => hasTurn)) shareTurn(own);
+    for (const own of local.filter(({ hasTurn }) => hasTurn)) shareSlotWithTiedUnits(own);
     for (const [at, own] of local.entries()) {
       if ((held.includes(own.id) && !own.hasTurn) || !this.#mayRestart(own, local)) continue;
       granted.push(own);
       local[at] = { ...own, hasTurn: true };
-      shareTurn(own);
+      shareSlotWithTiedUnits(own);
     }
-    // This also ends the turns of programs that were stopped or removed, which will never report that they are back.
-    const lasts = ({ program }: Turn): boolean => local.some(({ id, hasTurn }) => id === program && hasTurn);
-    const ended = (this.#byHost.get(entry.id) ?? []).filter((turn) => !lasts(turn));
+    // This also releases the slots of programs that were stopped or removed, which will never report that they are
+    // healthy.
+    const isStillHeld = ({ program }: Turn): boolean => local.some(({ id, hasTurn }) => id === program && hasTurn);
+    const ended = (this.#byHost.get(entry.id) ?? []).filter((turn) => !isStillHeld(turn));
     const isNew = ({ id, hasTurn, keys }: HostInstance): boolean =>
       hasTurn && keys.length > 0 && !this.hasTurn(entry.id, id);
     return { granted, added: local.filter(isNew), ended };
   }
 
-  /** Whether a new restart may begin. A running restart needs no permission, but a newer version can cause another one. */
+  /**
+   * Returns whether the program may begin a new restart. A running restart needs no permission, but a newer version can
+   * cause another restart within the same slot.
+   */
   #mayRestart(own: HostInstance, local: readonly HostInstance[]): boolean {
     if ((own.isAsked && own.hasTurn) || own.cutover === 'together') return true;
-    // A turn ends with the current assignment, so a host that cannot store it would keep the turn.
+    // A slot is released only when the program runs with the current assignment, so a host that cannot store that
+    // assignment would keep the slot.
     if (!own.isBehind || !(own.hasTurn || own.isReportCurrent)) return false;
-    // The hub may have lost the turn of a program that such an agent does not report.
+    // An older agent does not report running restarts, and a hub that has just started may have lost such a slot.
     if (own.isInferred && !own.hasTurn && this.#sources.isHubNew()) return false;
     const nowMs = this.#deps.clock.now();
     const { heartbeatMs } = this.#deps.settings;
+    // Just before a deadline, the program restarts regardless of the budget, unless another instance's restart has
+    // failed.
     if (isLastMoment(own, own.secrets, nowMs, heartbeatMs)) return !this.#hasFailedPeer(own);
     if (own.cutover === 'withheld') return false;
     if (!own.hasTurn && awaitsOtherSecret(own.secrets, nowMs, heartbeatMs)) return false;
     return this.#findGroupObstacle(own, local) === undefined;
   }
 
-  /** A new turn also needs room in the budget of each connected unit that systemd restarts together with `own`. */
+  /**
+   * Returns the instance that keeps `own` from restarting, or `undefined`. A new slot also needs room in the budget of
+   * each connected unit that systemd restarts together with `own`.
+   */
   #findGroupObstacle(
     own: HostInstance,
     local: readonly HostInstance[] = this.#instancesOn(own.host),
@@ -251,6 +295,7 @@ export class RestartTurns {
     return own.state !== 'failed' && this.listFailed().some(isPeer);
   }
 
+  /** Returns the instance that keeps `own` from restarting under the budget of its own services, or `undefined`. */
   #findObstacle(own: HostInstance, local: readonly HostInstance[] = this.#instancesOn(own.host)): Instance | undefined {
     const size = own.keys.reduce((sum, key) => sum + this.#deps.services.sizeOf(key), 0);
     const find = (): Instance | undefined =>
@@ -268,6 +313,10 @@ export class RestartTurns {
     return obstacle;
   }
 
+  /**
+   * Yields the other instances that share a service key with `own`: first those on its host, then those on hosts with a
+   * slot, and then the rest.
+   */
   *#listOthers(own: HostInstance, local: readonly HostInstance[]): Generator<Instance> {
     const isPeer = ({ keys }: HostInstance): boolean => keys.some((key) => own.keys.includes(key));
     const turns = own.keys.flatMap((key) => this.#byKey.get(key) ?? []);
@@ -278,7 +327,8 @@ export class RestartTurns {
         if (seen.has(host)) continue;
         seen.add(host);
         const peers = this.#instancesOn(host).filter(isPeer);
-        // This replica may not have read the report for which another one has granted the turn.
+        // This replica may not have read the report for which another replica granted a slot. Assume that the program
+        // is restarting.
         const unread = this.#byHost
           .get(host)
           ?.find((turn) => own.keys.includes(turn.key) && !peers.some(({ id }) => id === turn.program));

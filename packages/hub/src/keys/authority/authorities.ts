@@ -1,4 +1,8 @@
-/** Versions of the certificate authority. Each is an intermediate with its encrypted key, and the certificate of its root. */
+/**
+ * Stores the versions of Rollcall's certificate authority in the database. Each version is an intermediate CA, with its
+ * encrypted key and the certificate of its offline root. Exactly one version is `issuing`. The roots of the trusted
+ * versions form the *trust bundle* that hosts receive.
+ */
 
 import { encodeHex } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
@@ -24,6 +28,7 @@ import { decodeKeyReference, type KeyReference } from '../kms/kms-signers.ts';
 
 export type AuthorityRecord = Omit<AuthoritiesTable, 'mac'>;
 
+/** Returns the location to which the encrypted key of this version is bound. */
 export const authorityKeyPlace = (version: number): Place => ({
   table: 'authorities',
   row: String(version),
@@ -32,13 +37,16 @@ export const authorityKeyPlace = (version: number): Place => ({
 
 const selectAuthorities = compileOnce((db) => db.selectFrom('authorities').selectAll().orderBy('version'));
 
-/** Oldest first. Throws `store_unreadable`. */
+/** Returns all versions, oldest first. Throws `store_unreadable` if a row is damaged. */
 export async function listAuthorities(db: Db, vault: Vault): Promise<AuthorityRecord[]> {
   const rows = await selectAuthorities(db);
   return rows.map((row) => openRow<AuthoritiesTable>(vault, 'authorities', row));
 }
 
-/** For a key in a KMS, `privateKeyPkcs8` is an encoded `KeyReference`. */
+/**
+ * Returns the row for an intermediate, with its key encrypted. For a key in a KMS, `privateKeyPkcs8` is an encoded
+ * `KeyReference`.
+ */
 export function toAuthorityRecord(
   vault: Vault,
   { certificateDer, privateKeyPkcs8 }: Pick<Authority, 'certificateDer' | 'privateKeyPkcs8'>,
@@ -51,7 +59,10 @@ export function toAuthorityRecord(
   };
 }
 
-/** Also raises the sequence number of the trust bundle. The time keeps that number increasing across a restore. */
+/**
+ * Creates or replaces a version, and increases the sequence number of the trust bundle. That number is at least the
+ * current time, so that it keeps increasing even after a restore.
+ */
 export async function writeAuthority(
   tx: Tx,
   vault: Vault,
@@ -67,11 +78,12 @@ export async function writeAuthority(
     .execute();
 }
 
+/** Returns the sequence number of the trust bundle, which is the highest of all versions. */
 export function sequenceOf(records: readonly AuthorityRecord[]): number {
   return Math.max(0, ...records.map(({ sequence }) => sequence));
 }
 
-/** Throws `store_unreadable` unless exactly one version issues. */
+/** Returns the version that issues certificates. Throws `store_unreadable` unless there is exactly one. */
 export function issuingOf(records: readonly AuthorityRecord[]): AuthorityRecord {
   const [issuing, ...more] = records.filter(({ state }) => state === 'issuing');
   if (issuing === undefined || more.length > 0)
@@ -79,7 +91,11 @@ export function issuingOf(records: readonly AuthorityRecord[]): AuthorityRecord 
   return issuing;
 }
 
-/** Throws `store_unreadable`, or `unusable_authority` if the key does not belong to the certificate. */
+/**
+ * Decrypts a version's key, and returns the intermediate. If the key is in a KMS, also returns its `reference`, and the
+ * intermediate's own signer always throws. Throws `store_unreadable` if decryption fails, and `unusable_authority` if
+ * the key was destroyed or does not belong to the certificate.
+ */
 export function openAuthority(
   vault: Vault,
   record: AuthorityRecord,
@@ -98,23 +114,24 @@ export function openAuthority(
   return { authority: { trustDomain, certificate, certificateDer, signer }, reference };
 }
 
-/** Identifies an authority by its key, in hex. */
+/** Returns the id of an authority: the SHA-256 of its certificate's public key, in hex. */
 export function keyIdOf(certificate: Uint8Array): string {
   return encodeHex(spkiSha256(certificate));
 }
 
-/** The certificate root and the first intermediate of a new hub. */
+/** The CA root and the first intermediate of a new hub. */
 export interface FirstAuthority {
   readonly root: Authority;
   readonly intermediate: Authority;
 }
 
+/** Generates a CA root and an intermediate that it has signed. Stores nothing. */
 export function createFirstAuthority(options: {
   readonly trustDomain: string;
   readonly generateKeyPair: KeyPairPort;
   readonly random: Random;
   readonly nowMs: number;
-  /** Of the intermediate. */
+  /** The lifetime of the intermediate. */
   readonly lifetimeMs?: number;
 }): FirstAuthority {
   const root = createRoot(options);
@@ -124,7 +141,7 @@ export function createFirstAuthority(options: {
   return { root, intermediate: restoreAuthority({ certificateDer, privateKeyPkcs8 }) };
 }
 
-/** Does not store the key of the root. */
+/** Stores the intermediate as version 1, together with the root's certificate. Does not store the root's key. */
 export function storeFirstAuthority(
   tx: Tx,
   vault: Vault,

@@ -1,4 +1,8 @@
-/** The key of the next intermediate. It stays in the hub or in a KMS, while the offline root signs its request. */
+/**
+ * The first step of rotating Rollcall's certificate authority. The hub creates the key of the next intermediate CA, or
+ * uses one in a KMS, and returns a certificate signing request. An operator signs the request with the offline CA root,
+ * and passes the resulting chain to the rotation. The private key never leaves the hub or the KMS.
+ */
 
 import { createPrivateKey, createPublicKey, hash } from 'node:crypto';
 import { encodeBase64url } from '@rollcall/core/bytes';
@@ -20,6 +24,7 @@ import type { Using } from '../../hub.ts';
 import { decodeKeyReference, encodeKeyReference, requireKms } from '../kms/kms-signers.ts';
 import { keyIdOf, listAuthorities } from './authorities.ts';
 
+/** The location of the requested key, which is stored encrypted in the table `meta`. */
 export const requestPlace = { table: 'meta', row: 'authority_request', column: 'value' } as const;
 
 interface NextKey {
@@ -29,13 +34,17 @@ interface NextKey {
   readonly kms?: string;
 }
 
-/** Replaces an earlier request, whose key may have leaked with the current one. `uri` names a key in a KMS. */
+/**
+ * Stores a key for the next intermediate, and returns its signing request. `uri` selects a key in a KMS; without it,
+ * the hub generates the key. Replaces any earlier request, whose key may have leaked together with the current one.
+ * Throws `kms_key_unsuitable` if an earlier version of the authority has used that KMS key.
+ */
 export async function requestAuthority(hub: Using<'keys'>, actor: Actor, uri?: string): Promise<AuthorityRequest> {
   const { stored, csr, ...place } = uri === undefined ? createKey(hub) : await findKmsKey(hub, uri);
   const key = hash('sha256', publicKeyOf(stored), 'hex');
   const ciphertext = hub.vault.encrypt(requestPlace, stored);
   await transact(hub.db, async (tx) => {
-    // Rotations tell authorities apart by their keys, and an earlier key may have leaked.
+    // Refuse to reuse a key: rotations distinguish authorities by their keys, and an earlier key may have leaked.
     if (
       uri !== undefined &&
       (await listAuthorities(tx, hub.vault)).some(({ certificate }) => keyIdOf(certificate) === key)
@@ -81,22 +90,29 @@ async function findRequestedKey({ vault }: Using<'keys'>, db: Db): Promise<Uint8
   return text === undefined ? undefined : vault.decrypt(requestPlace, Buffer.from(text, 'base64url'));
 }
 
-/** Days may pass between a request and its rotation. Rejects if the requested key is in a KMS that does not sign. */
+/**
+ * Tests the requested key if it is in a KMS, and rejects if the KMS does not sign with it. The test is needed because
+ * days may pass between a request and its rotation.
+ */
 export async function testRequestedKey(hub: Using<'keys'>): Promise<void> {
   const stored = await findRequestedKey(hub, hub.db);
   const reference = stored && decodeKeyReference(stored);
   if (reference !== undefined) await requireKms(hub.authorities.kms).of(reference).test();
 }
 
-/** Verifies the chain in PEM, and uses up the request. Throws `authority_not_requested` or `authority_chain_invalid`. */
+/**
+ * Verifies that `chain` (PEM) certifies the requested key, deletes the request, and returns the verified certificates
+ * with the key. Throws `authority_not_requested` if the request or the chain is missing, and `authority_chain_invalid`
+ * if verification fails.
+ */
 export async function redeemAuthorityRequest(hub: Using<'keys'>, tx: Tx, chain: string | undefined) {
   const privateKeyPkcs8 = await findRequestedKey(hub, tx);
   if (privateKeyPkcs8 === undefined || chain === undefined) throw new RollcallError('authority_not_requested');
-  const judged = judgeIntermediate(decodePem('CERTIFICATE', chain), {
+  const verified = judgeIntermediate(decodePem('CERTIFICATE', chain), {
     trustDomain: hub.identity.trustDomain,
     spkiDer: publicKeyOf(privateKeyPkcs8),
     nowMs: hub.clock.now(),
   });
   await deleteMeta(tx, requestPlace.row);
-  return { ...judged, privateKeyPkcs8 };
+  return { ...verified, privateKeyPkcs8 };
 }

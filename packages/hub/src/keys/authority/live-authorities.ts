@@ -1,4 +1,9 @@
-/** The versions of the certificate authority that the fleet trusts now, in memory. */
+/**
+ * Caches the currently trusted versions of Rollcall's certificate authority, with their keys ready to sign. Each
+ * version is an intermediate CA under an offline root. The trusted roots form the *trust bundle* that hosts receive. A
+ * root that the trust record (the hub's revocation file outside the database) lists as leaked is left out, even if a
+ * restored database still trusts it.
+ */
 
 import { hash } from 'node:crypto';
 import type { TrustBundle } from '@rollcall/protocol';
@@ -16,7 +21,7 @@ export type SigningAuthority = Omit<Issuer, 'signer'> & { readonly signer: Async
 
 export interface AuthorityVersion {
   readonly version: number;
-  /** As in the column `certificates.authority`. */
+  /** The hash of the intermediate's public key, as in the column `certificates.authority`. */
   readonly id: string;
   readonly root: ParsedCertificate;
   /** The intermediate. Sign through `signingAuthorityOf`, because its own signer throws if the key is in a KMS. */
@@ -28,22 +33,29 @@ export interface AuthorityVersion {
 }
 
 export interface Authorities {
+  /** The version that signs new certificates. */
   readonly issuing: AuthorityVersion;
-  /** Two during a rotation. Empty if the database was restored from before a leak: the hub then certifies no host. */
+  /**
+   * The trusted versions: normally one, and two during a rotation. Empty if the database was restored from before a
+   * leak, in which case the hub issues no certificates to hosts.
+   */
   readonly trusted: readonly AuthorityVersion[];
-  /** DER. */
+  /** The distinct root certificates of the trusted versions, in DER. */
   readonly roots: readonly Uint8Array[];
   readonly bundle: TrustBundle;
-  /** Changes with the roots and with the issuer. Hosts report it in heartbeats. */
+  /** An id that changes with the roots and with the issuing version. Hosts report it in heartbeats. */
   readonly bundleId: string;
 }
 
 export interface LiveAuthorities extends Authorities {
   readonly kms?: KmsSigners | undefined;
-  /** Keeps the previous state if it rejects. */
+  /**
+   * Reads the versions from the database, and applies them if they are newer. Keeps the previous state if it rejects.
+   */
   reload(from?: Db): Promise<void>;
   /** Like `reload`, but concurrent callers share their queries (docs/design/identity.md#refusals). */
   catchUp(): Promise<void>;
+  /** Registers a listener that is called after each change of the cached versions. */
   onChange(listener: () => void): void;
 }
 
@@ -52,6 +64,7 @@ interface Deps extends Tables {
   readonly trust: Pick<TrustKeeper, 'record' | 'onAdopted'>;
 }
 
+/** Loads the versions from the database. Throws `store_unreadable` or `unusable_authority` if they cannot be used. */
 export async function createLiveAuthorities(deps: Deps): Promise<LiveAuthorities> {
   const { db, vault } = deps;
   const listeners: (() => void)[] = [];
@@ -76,16 +89,22 @@ export async function createLiveAuthorities(deps: Deps): Promise<LiveAuthorities
   return live;
 }
 
-/** Its signer may wait for a KMS, or fail with it. Never call the signer in a transaction. */
+/**
+ * Returns the authority to sign with, whether its key is local or in a KMS. The signer may wait for the KMS or fail
+ * with it, so never call the signer in a transaction.
+ */
 export function signingAuthorityOf({ authority, remote }: AuthorityVersion): SigningAuthority {
   return remote?.issuer ?? authority;
 }
 
-/** Whether the trust record lists this root, because a key under it has leaked. */
+/** Returns whether the trust record lists this root as revoked, because a key under it has leaked. */
 export function isRevokedRoot({ record }: Deps['trust'], root: Uint8Array): boolean {
   return record.versions.has(keyIdOf(root));
 }
 
+/**
+ * Returns the `bundleId` for these stored versions. Throws `store_unreadable` unless exactly one of them is issuing.
+ */
 export function bundleIdOf(records: readonly AuthorityRecord[]): string {
   const issuer = hash('sha256', issuingOf(records).certificate, 'hex');
   return hash('sha256', `${sequenceOf(records)} ${issuer}`, 'hex').slice(0, 16);

@@ -1,4 +1,8 @@
-/** Certificates issued to hosts, with the incarnation of the host and how it proved its identity. */
+/**
+ * Stores and queries the certificates that the hub has issued to hosts. Each row also records how the host proved its
+ * identity, and its incarnation (a counter whose increase invalidates the host's earlier credentials). A certificate's
+ * `use` is `client` if the agent presents it to the hub. Certificates with other uses are presented to other programs.
+ */
 
 import { equalBytes } from '@rollcall/core/bytes';
 import { inBatches } from '../../database/batches.ts';
@@ -13,6 +17,7 @@ export type CertificateRecord = Omit<CertificatesTable, 'mac'>;
 
 const insertRows = compileOnce((db, rows: readonly CertificatesTable[]) => db.insertInto('certificates').values(rows));
 
+/** Stores newly issued certificates. */
 export async function insertCertificates(tx: Tx, vault: Vault, records: readonly CertificateRecord[]): Promise<void> {
   const rows = records.map((record) => sealRow<CertificatesTable>(vault, 'certificates', record));
   await insertRows(tx, rows);
@@ -23,8 +28,9 @@ const selectBySerial = compileOnce((db, serial: string) =>
 );
 
 /**
- * The record of exactly these bytes. A serial alone proves nothing: an attacker with an authority's key can reuse it.
- * Throws `store_unreadable`.
+ * Returns the record of exactly this certificate, or `undefined` if the hub did not issue it. Compares the whole
+ * certificate, because an attacker with an authority's key can reuse a serial. Throws `store_unreadable` for a damaged
+ * row.
  */
 export async function findCertificate(
   db: Db,
@@ -46,7 +52,10 @@ const selectOfKeys = compileOnce((db, hosts: readonly string[], keys: readonly s
     .orderBy('issued_at', 'desc'),
 );
 
-/** Unexpired certificates of these hosts and keys, newest first. A damaged row is left out, so the host gets a new one. */
+/**
+ * Returns the unexpired certificates of these hosts and keys, newest first. Omits damaged rows, so that the host gets a
+ * new certificate.
+ */
 export async function listCertificatesOfKeys(
   db: Db,
   vault: Vault,
@@ -62,7 +71,10 @@ export async function listCertificatesOfKeys(
     .filter((record) => record !== 'unreadable');
 }
 
-/** Throws `unavailable` if the row is damaged. */
+/**
+ * Returns the newest certificate for this host, incarnation and use, even if it has expired, or `undefined` if there is
+ * none. Throws `unavailable` if the row is damaged.
+ */
 export async function findNewestCertificate(
   db: Db,
   vault: Vault,
@@ -81,7 +93,11 @@ export async function findNewestCertificate(
   return awaitOrUnavailable(found.then((row) => row && openRow<CertificatesTable>(vault, 'certificates', row)));
 }
 
-/** For the hosts with a valid certificate from this authority: when the last one expires, and whether a server can use any. */
+/**
+ * Finds the hosts that have an unexpired certificate from this authority, among `hosts` or all hosts. `expiries`
+ * contains the time at which each host's last such certificate expires. `servers` contains the hosts with such a
+ * certificate that a server can use.
+ */
 export async function listHolders(
   db: Db,
   authority: string,
@@ -104,7 +120,11 @@ export async function listHolders(
   return { expiries, servers };
 }
 
-/** Other programs accept listener, caller and service certificates without asking the hub, so only a revocation list ends them. */
+/**
+ * Returns, as `certificatesUntil`, when the last of the host's listener, caller and service certificates expires, or an
+ * empty object if none is valid. Other programs accept these certificates without asking the hub, so until then only a
+ * revocation list makes them reject the host.
+ */
 export async function describeUnrevocable(
   db: Db,
   host: string,
@@ -132,7 +152,10 @@ export async function deleteExpiredCertificates(tx: Tx, hosts: readonly string[]
   await deleteExpired(tx, hosts, ms);
 }
 
-/** For a host that has ended. Keeps the certificates that other programs accept, because the revocation list needs them. */
+/**
+ * Deletes the client certificates and granted names of a host whose credentials have ended. Keeps the certificates that
+ * other programs accept, because the revocation list needs them.
+ */
 export async function deleteCertificates(tx: Tx, host: string): Promise<void> {
   await tx.deleteFrom('certificates').where('host', '=', host).where('use', '=', 'client').execute();
   await deleteGrantedNames(tx, host);

@@ -1,6 +1,9 @@
 /**
- * The certificate of the TLS listeners. The hub issues a new one at each start, halfway through its lifetime, and when
- * the issuing authority or the TLS key changes. Renewal affects only new connections.
+ * Issues and renews the certificate of the hub's own TLS listeners. The hub issues a new one at each start, halfway
+ * through its lifetime, and when the issuing authority or the TLS key changes. Renewal affects only new connections.
+ *
+ * If the authority's key is in a KMS, the hub also stores each certificate as a *spare*, so that it can start while the
+ * KMS is unavailable.
  */
 
 import { createPublicKey, type KeyObject } from 'node:crypto';
@@ -32,18 +35,25 @@ import { ignoreKmsFailure } from '../kms/watched-key.ts';
 export interface ServerCertificate {
   /** The current certificate and key. */
   readonly tls: ServerTls;
+  /** When the current certificate expires. */
   readonly endsAtMs: number;
-  /** The certificate has expired although its authority could have renewed it. */
+  /** Whether the certificate has expired, although its authority is valid for long enough to renew it. */
   readonly hasEnded: boolean;
-  /** Three quarters of the lifetime have passed, so the renewal must have failed. */
+  /**
+   * Whether three quarters of the lifetime have passed although renewal is possible, which means that renewal has
+   * failed.
+   */
   readonly isLate: boolean;
-  /** Calls `show` with each renewed certificate. */
+  /** Registers `show` to be called with each renewed certificate. */
   onRenewal(show: (tls: ServerTls) => void): void;
+  /**
+   * Renews the certificate if that is due, or if an earlier renewal was missed. A KMS failure does not make it reject.
+   */
   renewIfDue(): Promise<void>;
 }
 
 interface ServerCertificateParts {
-  /** Where a certificate from a KMS is kept for the next start. */
+  /** The database in which a certificate that a KMS has signed is stored for the next start. */
   readonly tables?: Tables;
   readonly authorities: Pick<LiveAuthorities, 'issuing' | 'onChange'>;
   readonly keys: LiveHubKeys;
@@ -53,6 +63,10 @@ interface ServerCertificateParts {
   readonly log: Log;
 }
 
+/**
+ * Issues the first certificate, and renews it whenever the authority or the keys change. If the KMS cannot sign and
+ * `tables` is given, it starts with the spare or a self-signed certificate instead.
+ */
 export async function createServerCertificate(parts: ServerCertificateParts): Promise<ServerCertificate> {
   const { clock, random, log } = parts;
   const listeners: ((tls: ServerTls) => void)[] = [];
@@ -90,7 +104,7 @@ export async function createServerCertificate(parts: ServerCertificateParts): Pr
     hasMissedChange = true;
     return readSpare(parts, parts.tables);
   });
-  // One at a time, so that a slow signature cannot replace a later certificate.
+  // Run one renewal at a time, so that a slow signature cannot replace a later certificate.
   const renew = createSharedRun(async () => {
     issued = await issue();
     hasMissedChange = false;
@@ -107,7 +121,7 @@ export async function createServerCertificate(parts: ServerCertificateParts): Pr
     });
   parts.authorities.onChange(onChange);
   parts.keys.onChange(onChange);
-  /** A renewal cannot extend the certificate beyond the validity of its authority. */
+  /** Returns whether a renewal would help. It cannot extend the certificate beyond the validity of its authority. */
   const canImprove = (): boolean =>
     clock.now() < issued.notBeforeMs
       ? withinValidity(issued.issuer, clock.now()) < issued.notBeforeMs
@@ -133,7 +147,8 @@ export async function createServerCertificate(parts: ServerCertificateParts): Pr
       if (hasMissedChange) return renew().catch(ignoreKmsFailure);
       const time = clock.read();
       const { nowMs } = time;
-      // If the unconfirmed wall clock is right, a new certificate would already be expired.
+      // The wall clock may have jumped ahead. If that unconfirmed time is right, a new certificate would already be
+      // expired.
       if (isInGap(nowMs + limits.serverCertificateLifetimeMs, time)) return;
       if (isDue(issued, nowMs) && canImprove()) await renew().catch(ignoreKmsFailure);
     },
@@ -151,7 +166,9 @@ async function readSpare({ authorities, keys, clock, random }: ServerCertificate
 
 type Validity = Pick<IssuedCertificate, 'notBeforeMs' | 'notAfterMs'>;
 
-/** Also due if the clock was set back to a time before the certificate. */
+/**
+ * Returns whether half of the lifetime has passed, or the clock was set back to before the certificate became valid.
+ */
 function isDue(validity: Validity, nowMs: number): boolean {
   return nowMs < validity.notBeforeMs || shareOfLifetime(validity, nowMs) >= 1 / 2;
 }
@@ -169,14 +186,17 @@ function shareOfLifetime({ notBeforeMs, notAfterMs }: Validity, nowMs: number): 
 }
 
 /**
- * Keeps the chain (PEM, leaf first) for a start while the KMS cannot sign. The hub has to start even if that key is lost,
- * because only a running hub can rotate to another one.
+ * Stores the chain (PEM, leaf first), so that the hub can start while the KMS cannot sign. The hub must start even if
+ * the KMS key is lost, because only a running hub can rotate to another key.
  */
 function storeSpareCertificate({ db, vault }: Tables, chain: string): Promise<void> {
   return transact(db, (tx) => writeMeta(tx, vault, 'spare_certificate', chain));
 }
 
-/** The stored chain for this key. Otherwise a self-signed certificate, which only callers that pin the key accept. */
+/**
+ * Returns the stored chain if it is for this key. Otherwise returns a self-signed certificate, which only callers that
+ * have pinned the key accept.
+ */
 async function readSpareCertificate(
   { db, vault }: Tables,
   privateKey: KeyObject,

@@ -1,4 +1,8 @@
-/** The hub key and the TLS key, which are rotated together. Private keys are stored encrypted. */
+/**
+ * Stores and caches the hub's own two keys, which are rotated together: the *hub key*, with which the hub signs its
+ * messages, and the TLS key of its listeners. The offline *hub root* certifies each hub key with an increasing serial.
+ * During a rotation, a second, *pending* set of keys waits for that signature. Private keys are stored encrypted.
+ */
 import { createHash, createPrivateKey, createPublicKey, hash, type KeyObject } from 'node:crypto';
 import { RollcallError } from '@rollcall/core/errors';
 import { parseJson } from '@rollcall/core/json';
@@ -23,18 +27,20 @@ export interface KeySet extends PrivateKeys {
 
 export interface HubKeys {
   readonly current: KeySet & { readonly hubKey: HubKey };
-  /** Announced to hosts, but not yet signed by the hub root. */
+  /** The next keys, which the hub announces to hosts, but the hub root has not signed yet. */
   readonly pending: KeySet | undefined;
 }
 
 export interface LiveHubKeys {
   /** Returns the same object until the keys change. */
   get(): HubKeys;
-  /** Call after the commit. */
+  /** Replaces the cached keys and calls the listeners. Call it after the keys were committed to the database. */
   set(keys: HubKeys): void;
+  /** Registers a listener that is called after each `set`. */
   onChange(listener: () => void): void;
 }
 
+/** Returns an in-memory holder for the hub's keys. */
 export function createLiveHubKeys(initial: HubKeys): LiveHubKeys {
   let keys = initial;
   const listeners: (() => void)[] = [];
@@ -48,12 +54,12 @@ export function createLiveHubKeys(initial: HubKeys): LiveHubKeys {
   };
 }
 
-/** Changes with the current and the pending keys. */
+/** Returns a string that identifies the current and the pending keys. */
 export function idOfKeys({ current, pending }: HubKeys): string {
   return [current, ...(pending === undefined ? [] : [pending])].map((keys) => hash('sha256', keys.public)).join();
 }
 
-/** Loads the keys that another replica has stored. Never returns to a lower serial. */
+/** Updates `keys` if another replica has stored different ones. Ignores stored keys with a lower serial. */
 export async function reloadHubKeys(db: Db, vault: Vault, keys: LiveHubKeys): Promise<void> {
   const rows = await db.selectFrom('hub_keys').select(['kid', 'record']).execute();
   rows.sort((a, b) => Number(a.record === null) - Number(b.record === null));
@@ -63,7 +69,10 @@ export async function reloadHubKeys(db: Db, vault: Vault, keys: LiveHubKeys): Pr
   if (!isOlder && idOfKeys(stored) !== idOfKeys(keys.get())) keys.set(stored);
 }
 
-/** What join tokens and the hub-root file say about the keys. */
+/**
+ * Returns the key information for join tokens and the hub-root file: the hashes of the current and pending TLS keys,
+ * and the hub key's serial if it is above 1.
+ */
 export function describeKeys({ current, pending }: HubKeys): Pick<HubRootFile, 'spki' | 'serial'> {
   const { serial } = current.hubKey;
   return {
@@ -72,9 +81,13 @@ export function describeKeys({ current, pending }: HubKeys): Pick<HubRootFile, '
   };
 }
 
+/** Returns the location to which an encrypted private key is bound. */
 export const hubKeyPlace = (kid: string, column: string): Place => ({ table: 'hub_keys', row: kid, column });
 
-/** Replaces the pending keys if `record` is `null`, and all keys otherwise. */
+/**
+ * Stores a set of keys. If `record` (the hub root's certification) is `null`, they replace the pending keys. Otherwise
+ * they become the current keys, and all others are deleted.
+ */
 export async function putHubKeys(
   tx: Tx,
   vault: Vault,
@@ -96,11 +109,12 @@ export async function putHubKeys(
     .execute();
 }
 
+/** Deletes the pending keys, if there are any. */
 export async function deletePendingKeys(tx: Tx): Promise<void> {
   await tx.deleteFrom('hub_keys').where('record', 'is', null).execute();
 }
 
-/** Throws `store_unreadable`. */
+/** Reads and decrypts the keys. Throws `store_unreadable` if a row is damaged, or if there are no current keys. */
 export async function readHubKeys(db: Db, vault: Vault): Promise<HubKeys> {
   let current: HubKeys['current'] | undefined;
   const pendingBySerial = new Map<number, KeySet>();
@@ -116,22 +130,24 @@ export async function readHubKeys(db: Db, vault: Vault): Promise<HubKeys> {
     else current = { ...keys, hubKey: new HubKey(seed, parseJson(row.record)) };
   }
   if (current === undefined) throw new RollcallError('store_unreadable', { table: 'hub_keys', row: '' });
-  // An attacker may put back an old pending row, so that the hub announces a TLS key that has leaked since.
+  // Accept only pending keys that were created for the current serial. An attacker may put back an old pending row, so
+  // that the hub announces a TLS key that has leaked since.
   return { current, pending: pendingBySerial.get(current.hubKey.serial) };
 }
 
 // The key of the hub's TLS listeners. Hosts and operators identify it by the hash of its public half.
 
-/** Returns PKCS #8 DER. */
+/** Generates a TLS key, and returns it in PKCS #8 DER. */
 export function createServerKey(generateKeyPair: KeyPairPort): SecretBytes<'server'> {
   return new SecretBytes('server', generateKeyPair().privateKey.export({ format: 'der', type: 'pkcs8' }));
 }
 
+/** Converts a stored TLS key into a Node key object. */
 export function importServerKey(key: SecretBytes<'server'>): KeyObject {
   return createPrivateKey({ key: Buffer.from(key.reveal()), format: 'der', type: 'pkcs8' });
 }
 
-/** SHA-256 of the SubjectPublicKeyInfo. */
+/** Returns the SHA-256 of the TLS key's SubjectPublicKeyInfo. */
 export function hashSpki(key: SecretBytes<'server'>): Uint8Array {
   const der = createPublicKey(importServerKey(key)).export({ format: 'der', type: 'spki' });
   return Uint8Array.from(createHash('sha256').update(der).digest());

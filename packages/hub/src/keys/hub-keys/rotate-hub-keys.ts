@@ -1,7 +1,12 @@
 /**
- * `rollcall hub-key`: replaces the hub key and the TLS key (docs/design/keys.md#hub-keys). The hub announces the new
- * TLS key while an operator signs the new hub key offline. Offline hosts do not block, because they catch up through
- * `POST /v1/time`.
+ * The operations behind `rollcall hub-key`, which replaces the hub key (with which the hub signs its messages) and the
+ * hub's TLS key (docs/design/keys.md#hub-keys):
+ * 1. `createHubKeys` generates *pending* keys, and the hub starts to announce the new TLS key to hosts.
+ * 2. An operator signs the new hub key with the offline hub root.
+ * 3. `activateHubKeys` switches to the new keys.
+ *
+ * Online hosts and replicas that do not know the pending keys yet block the activation. Offline hosts do not, because
+ * they catch up through `POST /v1/time`.
  */
 
 import { decodeBase64url, encodeBase64url, encodeHex } from '@rollcall/core/bytes';
@@ -19,12 +24,14 @@ import { recordHubKeys } from './recorded-hub-keys.ts';
 
 type Deps = Using<'liveness' | 'keys' | 'replicas'>;
 
+/** Registers the operator API routes for the three operations below. */
 export function registerHubKeyRoutes(on: OperatorRegister, hub: Deps): void {
   on(routes.showHubKeys, async () => showHubKeys(hub));
   on(routes.createHubKeys, async ({ actor }) => createHubKeys(hub, actor));
   on(routes.activateHubKeys, async ({ body, actor }) => activateHubKeys(hub, body, actor));
 }
 
+/** Returns the public halves of the current and pending keys, and the replicas and hosts that block the activation. */
 export function showHubKeys(hub: Deps): HubKeysAnswer {
   const { current, pending } = hub.keys.get();
   return {
@@ -35,7 +42,10 @@ export function showHubKeys(hub: Deps): HubKeysAnswer {
   };
 }
 
-/** Replaces earlier pending keys, which may have leaked together with the current ones. */
+/**
+ * Generates and stores pending keys, and returns the new status. Replaces earlier pending keys, which may have leaked
+ * together with the current ones.
+ */
 export async function createHubKeys(hub: Deps, actor: Actor): Promise<HubKeysAnswer> {
   const keys = { seed: new SecretBytes('hub-key', hub.random(32)), serverKey: createServerKey(hub.generateKeyPair) };
   const stored = await transact(hub.db, async (tx) => {
@@ -46,9 +56,14 @@ export async function createHubKeys(hub: Deps, actor: Actor): Promise<HubKeysAns
   return showHubKeys(hub);
 }
 
-/** Deletes the old keys. Safe to retry with the same signature. */
+/**
+ * Makes the pending keys current, deletes the old keys, and returns the new status. It is safe to retry with the same
+ * signature. Throws `hub_key_not_pending` if there are no pending keys. `decideActivation` checks the signature, the
+ * serial and the blockers, and throws if they do not allow the activation.
+ */
 export async function activateHubKeys(hub: Deps, body: ActivateHubKeysBody, actor: Actor): Promise<HubKeysAnswer> {
-  // The new TLS key needs a certificate at once, because hosts stop trusting the old key.
+  // If the authority's key is in a KMS, test it first. The new TLS key needs a certificate immediately, because hosts
+  // stop trusting the old key.
   await hub.authorities.issuing.remote?.issuer.signer.test();
   const stored = await transact(hub.db, async (tx) => {
     const { current, pending } = await readHubKeys(tx, hub.vault);
@@ -82,7 +97,10 @@ async function recordChange(
   return keys;
 }
 
-/** After a restart, every host blocks until it reports the key or is known to be offline. */
+/**
+ * Returns the active hosts that have not reported the pending TLS key and are not known to be offline. After a restart
+ * of the hub, that is initially every active host.
+ */
 function findBlockers({ registry, clock, pacing }: Using<'liveness'>, pending: KeySet): string[] {
   const spki = encodeBase64url(pending.spki);
   const now = clock.monotonic();
@@ -93,7 +111,10 @@ function findBlockers({ registry, clock, pacing }: Using<'liveness'>, pending: K
     .map(({ id }) => id);
 }
 
-/** Such a replica would keep presenting the old TLS key, which hosts drop after the activation. */
+/**
+ * Returns the other replicas that are silent or have not loaded `keys`, each as `replica:NAME`. Such a replica would
+ * keep presenting the old TLS key, which hosts stop trusting after the activation.
+ */
 export function findReplicasBehind({ replicas }: Using<'replicas'>, keys: HubKeys): string[] {
   return replicas
     .others()

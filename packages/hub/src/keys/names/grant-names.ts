@@ -1,4 +1,8 @@
-/** Grants DNS names and IP addresses, and tells hosts which names their certificates should have. */
+/**
+ * Lets operators grant DNS names and IP addresses for the certificates that the hub issues, and tells hosts which names
+ * their certificates should contain. A name is granted to a *holder*: a host id, a pool (`pool:NAME`), or a service
+ * identity (a path that begins with `/`).
+ */
 import { RollcallError } from '@rollcall/core/errors';
 import { type CsrUse, parseHostId, parseServiceIdentity } from '@rollcall/core/keys';
 import { GRANTED_NAMES_MAX, type NamesAnswer, type NamesBody, routes } from '@rollcall/protocol';
@@ -17,12 +21,19 @@ import type { Basics, Caches } from '../../hub.ts';
 import { commitChange } from '../../transactions/refresh.ts';
 import { readGrantedNames } from './name-rows.ts';
 
-/** Granting a name again repairs its row. Throws `name_invalid`, `name_reserved` or `too_many_names`. */
+/**
+ * Grants names to a holder, and returns all names of that holder. Granting a name again repairs its row if it is
+ * damaged. Throws `name_invalid`, `name_reserved`, `too_many_names`, `host_unknown` or `pool_unknown`.
+ */
 export async function grantNames(hub: Caches, { holder, names: given }: NamesBody, actor: Actor): Promise<NamesAnswer> {
   const names = parseNewNames(hub, given);
   return change(hub, holder, (tx) => insertNames(hub, tx, holder, names, actor));
 }
 
+/**
+ * Stores and audits the grant within `tx`. `names` must come from `parseNewNames`. Throws `too_many_names`,
+ * `host_unknown` or `pool_unknown`.
+ */
 export async function insertNames(
   hub: Basics,
   tx: Tx,
@@ -40,11 +51,15 @@ export async function insertNames(
   await recordChange(tx);
 }
 
-/** Throws `name_not_granted`, so that a typo does not look like a removal. */
+/**
+ * Removes names from a holder, and returns its remaining names. Throws `name_not_granted`, and removes nothing, if the
+ * holder lacks one of the names, so that a typo does not look like a successful removal.
+ */
 export function removeNames(hub: Caches, { holder, names: given }: NamesBody, actor: Actor): Promise<NamesAnswer> {
   return change(hub, holder, (tx) => deleteNames(hub, tx, holder, given, actor));
 }
 
+/** Does the work of `removeNames` within `tx`. */
 export async function deleteNames(
   hub: Basics,
   tx: Tx,
@@ -53,7 +68,7 @@ export async function deleteNames(
   actor: Actor,
 ): Promise<void> {
   const before = await listNamesOf(tx, holder);
-  // A damaged row may have an invalid name.
+  // Do not parse a name that is stored as given, because a damaged row may contain an invalid name.
   const names = given.map((name) => (before.includes(name) ? name : parseGrantedName(name)));
   if (!names.every((name) => before.includes(name))) throw new RollcallError('name_not_granted');
   await tx.deleteFrom('granted_names').where('holder', '=', holder).where('name', 'in', names).execute();
@@ -62,12 +77,17 @@ export async function deleteNames(
   await recordChange(tx);
 }
 
+/** Returns all granted names with their holders. */
 export async function listNames({ db, vault }: Basics): Promise<NamesAnswer> {
   const rows = [...(await readGrantedNames(db, vault)).values()].flat();
   return { names: rows.map(({ holder, name }) => ({ holder, name })) };
 }
 
-/** The agent renews a certificate that has other names. */
+/**
+ * Returns the JSON text of the `names` field for a heartbeat response: the names that each of the host's certificates
+ * should contain. The agent renews a certificate whose names differ. The field is `null` if the hub cannot be sure,
+ * because a row is damaged or the trust record has a problem.
+ */
 export function sendNames({ names, trust }: Caches, { sender: { entry } }: RecordedHeartbeat): Part {
   // A restored database may lack a grant.
   if (trust.problem !== null) return field('names', null);
@@ -78,6 +98,7 @@ export function sendNames({ names, trust }: Caches, { sender: { entry } }: Recor
   return field('names', isDamaged ? null : all.filter((one) => one.names.length > 0));
 }
 
+/** Registers the operator API routes. Names can be removed even while a restore waits for confirmation. */
 export function registerNameRoutes(on: OperatorRegister, hub: Caches): void {
   on(routes.listNames, async () => listNames(hub));
   on(routes.grantNames, async ({ body, actor }) => grantNames(hub, body, actor));
@@ -95,6 +116,10 @@ async function change(hub: Caches, holder: string, write: (tx: Tx) => Promise<vo
   return { names };
 }
 
+/**
+ * Returns the parsed names without duplicates. Throws `name_invalid`, or `name_reserved` for a reserved name such as
+ * the hub's own.
+ */
 export function parseNewNames(hub: Caches, given: readonly string[]): string[] {
   const names = [...new Set(given.map(parseGrantedName))];
   if (names.some((name) => hub.names.isReserved(name))) throw new RollcallError('name_reserved');
@@ -111,7 +136,10 @@ async function listNamesOf(tx: Tx, holder: string): Promise<string[]> {
   return rows.map(({ name }) => name);
 }
 
-/** An identity needs no host yet, so that its first certificate can already have the names. */
+/**
+ * Throws `host_unknown` or `pool_unknown` unless the holder exists. An identity need not be assigned to a host yet, so
+ * that its first certificate can already contain the names.
+ */
 async function assertHolder({ vault }: Basics, tx: Tx, holder: string): Promise<void> {
   if (holder.startsWith('pool:')) await readPool(tx, vault, holder.slice('pool:'.length));
   else if (!holder.startsWith('/')) await readHost(tx, vault, holder);

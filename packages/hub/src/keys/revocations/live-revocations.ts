@@ -1,4 +1,11 @@
-/** Keeps the revocation list and the lockouts current. They are one row of `meta`, so that all replicas publish the same sequence of lists. */
+/**
+ * Maintains the two signed lists that the hub sends to hosts: the revoked certificates, with a CRL for each issuer, and
+ * the *lockouts*, which are the hosts and credentials that operators have suspended, evicted or revoked. Both are
+ * stored in one row of `meta`, so that all replicas (hub processes) publish the same sequence of lists.
+ *
+ * After the hub was restored from a backup, hosts show it the newer lists that they received earlier. The *recovery*
+ * collects the revocations in those lists, which the database has lost.
+ */
 
 import { isDeepStrictEqual } from 'node:util';
 import { encodeBase64url } from '@rollcall/core/bytes';
@@ -35,25 +42,35 @@ import { findRevocations, type RevocationSources } from './find-revocations.ts';
 import { readLockouts } from './read-lockouts.ts';
 import { type ListEntry, latestNowMs, listHolders, stepLostIssuers, withRecovered } from './recovered-entries.ts';
 
-/** How long a rejoined host may take to reload, from the first certificate of the new incarnation. */
+/**
+ * How long a rejoined host may take to reload its programs, counted from the first certificate of its new incarnation.
+ */
 const REPLACEMENT_MS = 300_000; // 5 min
 
-/** Each new list reloads the proxies of the fleet, so routine revocations are added only this often. */
+/**
+ * The interval at which routine revocations are added to the list, because each new list reloads the fleet's proxies.
+ */
 export const ROUTINE_REVOCATIONS_MS = 600_000; // 10 min
 
 export interface StoredList {
-  /** 0 before the first list. The time keeps it increasing across a restore. */
+  /**
+   * The list's sequence number, or 0 before the first list. It is at least the time at which the list was built, so
+   * that it keeps increasing even after a restore.
+   */
   readonly sequence: number;
+  /** The `bundleId` of the authorities for which the list was built. An empty string forces an update. */
   readonly bundle: string;
   readonly issuers: readonly StoredAuthority[];
   readonly certificates: readonly ListEntry[];
+  /** How many non-routine revocations did not fit into the list. */
   readonly omitted: number;
+  /** Whether each issuer's CRL covers all of its revoked certificates in this list. */
   readonly isCrlCurrent: boolean;
-  /** `change`: the last change of a host that it reflects. */
+  /** The lockouts. `change` is the number of the last host change that they reflect. */
   readonly lockouts?: LockoutList & { readonly change: number };
-  /** Since the last restore. */
+  /** What hosts have shown since the last restore. */
   readonly recovery?: Recovery;
-  /** In a list from before `hub accept-restore`: the sequence number that the database came with. */
+  /** Set until `hub accept-restore`: the sequence number that the restored database contained. */
   readonly restoredSequence?: number;
 }
 
@@ -69,14 +86,19 @@ const NO_LOCKOUTS = { sequence: 0, hosts: [], credentials: [], change: 0 } as co
 
 const listRecord = hubRecord<StoredList>('revocations');
 
+/** This replica's copy of the lists, and the logic that updates and signs them. */
 export class LiveRevocations {
   readonly #deps: Deps;
   readonly #signCrl: CrlSigner;
+  /** The result of `readStamp` for the row that was last read or written. */
   #stamp = '';
-  /** The last change of a host that the list reflects. `undefined` requests a look at all hosts. */
+  /** The number of the last host change that the list reflects. `undefined` makes the next update check all hosts. */
   #readUpTo: number | undefined;
+  /** Whether the trust record had a problem at the last update. */
   #wasFrozen = false;
-  /** The trust record follows the database with a delay. */
+  /**
+   * The trust record's change number at the last update. It is tracked separately, because it lags behind the database.
+   */
   #recordedUpTo = 0;
   /** When to add the certificates that were postponed or did not fit; monotonic. */
   #routineAtMs = Number.POSITIVE_INFINITY;
@@ -88,13 +110,16 @@ export class LiveRevocations {
     this.#signCrl = createCrlSigner(deps.clock, deps.log);
   }
 
-  /** Afterward, the list reflects every earlier change. Does nothing while the registry is loading. */
+  /** Updates the stored list, so that it reflects every earlier change. Does nothing while the registry is loading. */
   readonly update: () => Promise<void> = createSharedRun(async () => {
     let isDone = !this.#deps.registry.isLoaded;
     while (!isDone) isDone = await this.#tryUpdate();
   });
 
-  /** A list for hosts, as JSON. The hub key signs it, so it needs no KMS. */
+  /**
+   * Returns a signed list for hosts, as JSON. The hub key signs it, so no KMS is needed. The list is marked as
+   * provisional while the trust record has a problem.
+   */
   signedBy(hubKey: HubKey, epoch: number, kind: ListKind = 'revocations'): string {
     const isProvisional = this.#deps.trust.problem !== null;
     const state = `${this.list.sequence} ${epoch} ${hubKey.serial} ${isProvisional}`;
@@ -108,17 +133,23 @@ export class LiveRevocations {
     return text;
   }
 
-  /** What hosts have shown since the last restore; `undefined` if there was none. */
+  /** Returns what hosts have shown since the last restore, or `undefined` if there was no restore. */
   recovery(): Recovery | undefined {
     return this.#deps.trust.problem === null ? this.list.recovery : this.#openRecovery(0);
   }
 
-  /** Whether hosts have shown that this host was locked out after the backup. By default, it asks for a new incarnation. */
+  /**
+   * Returns whether hosts have shown that this incarnation of the host was locked out after the backup was made. The
+   * default for `incarnation` stands for a new incarnation.
+   */
   isLockedOut(host: string, incarnation: number = Number.POSITIVE_INFINITY): boolean {
     return this.list.recovery !== undefined && isLockedOut(this.list.recovery, host, incarnation);
   }
 
-  /** Stores the result of `change`, and returns whether it differs. No replica sends a list until it has been updated. */
+  /**
+   * Applies `change` to the recovery, stores the result, and returns whether it differs. Retries if another replica
+   * writes at the same time. After a change, no replica sends the list until `update` has rebuilt it.
+   */
   async recover(
     change: (before: Recovery) => Recovery,
     isUnaccepted: boolean = this.#deps.trust.problem !== null,
@@ -141,7 +172,10 @@ export class LiveRevocations {
     return openRecovery(recovery, { sequence, change, authority }, nowMs);
   }
 
-  /** Returns `false` if another replica has written a list in the meantime. */
+  /**
+   * Builds the next list, and stores it if it differs. Returns `false` if another replica has written a list in the
+   * meantime, in which case the caller must try again.
+   */
   async #tryUpdate(): Promise<boolean> {
     const { db, clock, trust, authorities } = this.#deps;
     await this.#load();
@@ -180,7 +214,7 @@ export class LiveRevocations {
     const { restoredSequence = list.sequence, ...confirmed } = list;
     const next: StoredList = {
       ...(isFrozen ? list : confirmed),
-      // An expiry alone is not worth a reload of every proxy.
+      // If certificates have only expired, keep the list as it is, because a new one would reload every proxy.
       ...(await this.#withCrls(isDeepStrictEqual(listed, unexpired) ? list.certificates : listed, missing, sequence)),
       ...(await this.#changeLockouts(list, { since: isFull ? undefined : since, version }, sequence)),
       ...(recovery && { recovery }),
@@ -188,13 +222,16 @@ export class LiveRevocations {
     const isChanged = !isDeepStrictEqual({ ...next, sequence: list.sequence }, list);
     if (isChanged && !(await this.#store({ ...next, ...(isFrozen && { restoredSequence }) }, stamp))) return false;
 
-    [this.#readUpTo, this.#wasFrozen, this.#recordedUpTo] = [version, isFrozen, recorded];
+    this.#readUpTo = version;
+    this.#wasFrozen = isFrozen;
+    this.#recordedUpTo = recorded;
     if (isFull) this.#routineAtMs = Number.POSITIVE_INFINITY;
     if (due.length < found.length || omitted.length > 0)
       this.#routineAtMs = Math.min(this.#routineAtMs, clock.monotonic() + ROUTINE_REVOCATIONS_MS);
     return true;
   }
 
+  /** Returns the updated lockouts, or an empty object if they are unchanged. */
   async #changeLockouts(
     { lockouts: former = NO_LOCKOUTS, bundle, recovery }: StoredList,
     changes: { readonly since: number | undefined; readonly version: number },
@@ -206,6 +243,7 @@ export class LiveRevocations {
     return next === former ? {} : { lockouts: { ...next, change: changes.version } };
   }
 
+  /** Returns a list of these certificates, with a CRL for each trusted authority. */
   async #withCrls(certificates: readonly ListEntry[], omitted: number, sequence: number): Promise<StoredList> {
     const { authorities } = this.#deps;
     // A replica that is behind must not put former issuers back on the list.
@@ -222,6 +260,10 @@ export class LiveRevocations {
     return { sequence, bundle, issuers, certificates, omitted, isCrlCurrent };
   }
 
+  /**
+   * Reads the stored list if it has changed. If it is damaged or older than the list in memory, schedules a full
+   * rebuild.
+   */
   async #load(): Promise<void> {
     const { db, vault, log } = this.#deps;
     const before = this.#stamp;
@@ -241,7 +283,10 @@ export class LiveRevocations {
     this.#readUpTo = undefined;
   }
 
-  /** `former`: the stamp of the list that `next` builds on. */
+  /**
+   * Stores `next`, which was built from the list with the stamp `former`. Returns `false`, and writes nothing, if the
+   * stored list has changed since.
+   */
   async #store(next: StoredList, former: string): Promise<boolean> {
     const { db, vault, log } = this.#deps;
     const stamp = await transact(db, async (tx) => {
@@ -252,11 +297,15 @@ export class LiveRevocations {
     if (stamp === undefined) return false;
     if (next.omitted > this.list.omitted)
       log.error('the revocation list is full; run `rollcall identity revocations`', { omitted: next.omitted });
-    [this.list, this.#stamp] = [next, stamp];
+    this.list = next;
+    this.#stamp = stamp;
     return true;
   }
 
-  /** The earlier of hub time and wall clock. Either may be wrong, and must not make valid certificates look expired. */
+  /**
+   * Returns the earlier of hub time and wall clock. Either may be wrong, and a time that is too late would make valid
+   * certificates look expired.
+   */
   #earliestNowMs(): number {
     const { nowMs, aheadMs } = this.#deps.clock.read();
     return nowMs + Math.min(0, aheadMs);
@@ -274,22 +323,23 @@ function toSignedForm({
   return {
     sequence,
     bundle,
-    // Agents read the last issuer as the newest, and give HAProxy only the first and the last.
+    // Insert recovered issuers before the last one. Agents treat the last issuer as the newest, and give HAProxy only
+    // the first and the last.
     issuers: trusted.toSpliced(-1, 0, ...(recovery?.issuers ?? [])),
     revoked: certificates.map(({ serial, notAfterMs, isFinal }) => [serial, notAfterMs, isFinal]),
     holders: listHolders(certificates),
   };
 }
 
-/** Changes with the stored list, and is much shorter. */
+/** Returns the MAC of the stored list in hex, or `''` if there is none. It is a cheap way to detect a change. */
 async function readStamp(db: Db): Promise<string> {
   const row = await db.selectFrom('meta').select('mac').where('key', '=', 'revocations').executeTakeFirst();
   return row?.mac instanceof Uint8Array ? Buffer.from(row.mac).toString('hex') : '';
 }
 
 /**
- * The hosts whose `replaced` certificates must not be listed yet. After a rejoin, programs use those until the agent has
- * new ones and has reloaded them.
+ * Returns the hosts whose `replaced` certificates must not be listed yet. After a rejoin, programs keep using those
+ * certificates until the agent has received new ones and reloaded the programs.
  */
 async function findReplacingHosts(
   { db, registry }: RevocationSources,

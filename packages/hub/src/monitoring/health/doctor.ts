@@ -1,6 +1,7 @@
 /**
- * Inspects a hub for `rollcall doctor` without changing anything. SQLite creates files next to a WAL database even for
- * a reader, so a stopped hub's database is read from a temporary copy.
+ * Collects the facts about a hub that `rollcall doctor` needs, without changing anything: its files, its database and,
+ * if the hub is running, its status. `evaluate-hub.ts` turns these facts into findings. SQLite creates files next to a
+ * WAL database even for a reader, so the database of a stopped hub is read from a temporary copy.
  */
 
 import { parseHubRootFile } from '@rollcall/core/keys';
@@ -23,6 +24,10 @@ import type { ObservedHub, StoredState } from './evaluate-hub.ts';
 import { examineKek, type KekHolder } from './examine-kek.ts';
 import { toHubRootJson } from './hub-status.ts';
 
+/**
+ * Returns the facts about the hub whose data directory is `dir`. A database that cannot be read is reported in the
+ * result, and does not cause a rejection.
+ */
 export async function observeHub(
   dir: string,
   paths: HubPaths,
@@ -74,6 +79,7 @@ export async function observeHub(
   };
 }
 
+/** Returns an `unchecked` result for the CA's key if it is in a KMS. Used when no running hub has tested that key. */
 function uncheckedSigningKey(stored: DatabaseState): PlatformCheck[] {
   const platform = stored.state === 'read' ? stored.contents?.signingKey : undefined;
   return platform === undefined
@@ -89,7 +95,10 @@ function readHubRoot(path: string): HubRootFileJson | null {
   }
 }
 
-/** A running hub holds an exclusive lock on this file, also with PostgreSQL, so that even reading fails. */
+/**
+ * Returns whether a hub is running. A running hub holds an exclusive lock on this SQLite file, even with PostgreSQL, so
+ * that reading the file fails.
+ */
 function isLockHeld(lock: string): boolean {
   let database: SqliteDatabase | undefined;
   try {
@@ -133,6 +142,7 @@ function asUnreadable(error: unknown): DatabaseState {
   return { state: 'unreadable', cause: whyUnreadable(error) };
 }
 
+/** Reads the schema version and the key's fingerprint. Reads the contents only if both match this program and key. */
 async function readStored(db: Db, holder: KekHolder | undefined): Promise<StoredState> {
   const schema = await readSchema(db);
   // A newer schema that is compatible with this program needs no action.
