@@ -1,4 +1,9 @@
-/** Turns the observed state of a hub into findings: what is wrong, and the command that fixes it. */
+/**
+ * Turns the facts that `doctor.ts` has collected about a hub into the *findings* that `rollcall doctor` prints. Each
+ * finding says what is wrong, and gives a command that fixes or investigates it. These functions do no I/O. `kek` is
+ * the key-encryption key, which protects the hub's database, and `hub-root.json` is the file from which hosts learn
+ * which hub to trust.
+ */
 
 import { limits } from '@rollcall/core/limits';
 import {
@@ -16,12 +21,12 @@ import { certificateRootPath, recoveryKeyPath } from '../../adapters/hub-paths.t
 import { listNames } from '../../http/list-names.ts';
 import { type AuthorityEnds, checkAuthorityEnds, REQUEST_COMMAND } from '../../keys/authority/authority-ends.ts';
 
-/** What `doctor.ts` collects. */
+/** The facts about a hub that `doctor.ts` collects. */
 export interface ObservedHub {
   readonly dir: string;
   readonly kekPath: string;
   readonly offlineKeyPath: string;
-  /** The user that runs this command. The hub should run as the same user. */
+  /** The id of the user that the hub should run as, and that should own its files. */
   readonly uid: number;
   readonly directory: FileInfo;
   /** Why the directory is not writable: `EROFS`, `EACCES`; `null` if it is writable. */
@@ -39,12 +44,13 @@ export interface ObservedHub {
   readonly socketPathBytes: number;
   readonly freeBytes: number | null;
   readonly nowMs: number;
-  /** `null`: the key cannot be read. */
+  /** The fingerprint of the key in `kekPath`; `null` if the key cannot be read. */
   readonly kekFingerprint: string | null;
   /** Why the KMS did not unwrap the key. */
   readonly kekProblem?: string | undefined;
-  /** A KMS wraps the key, and neither the hub nor this command could try it. */
+  /** Whether a KMS wraps the key, and neither the hub nor this command could try to unwrap it. */
   readonly isKekUnchecked?: boolean | undefined;
+  /** The results of testing the hub's KMS keys. */
   readonly platforms?: readonly PlatformCheck[];
   /** The content of `hub-root.json`; `null` if it cannot be read. */
   readonly hubRoot: HubRootFileJson | null;
@@ -58,6 +64,7 @@ export interface ObservedHub {
   readonly running: HubStatusAnswer | null;
 }
 
+/** What could be read from the hub's database. */
 export interface StoredState {
   readonly state: 'read';
   readonly schema: number;
@@ -67,6 +74,7 @@ export interface StoredState {
   /** The verified contents; `null` if the key is wrong or the schema version differs. */
   readonly contents: {
     readonly hubRoot: string;
+    /** The latest time that the hub has stored. The hub's time never goes back before it. */
     readonly floorMs: number;
     /** The URI of the KMS key that signs certificates. */
     readonly signingKey?: string | undefined;
@@ -79,7 +87,10 @@ export interface StoredState {
   } | null;
 }
 
-/** Returns the findings in the order they should be fixed. */
+/**
+ * Returns the findings in the order in which they should be fixed, or an empty list for a healthy hub. If the data
+ * directory is missing, that is the only finding.
+ */
 export function evaluateHub(observed: ObservedHub): Finding[] {
   if (observed.directory.state === 'absent') return [missingDirectory(observed)];
   return [
@@ -96,7 +107,10 @@ export function evaluateHub(observed: ObservedHub): Finding[] {
   ];
 }
 
-/** The remedy is never `hub init`: a new hub has another root, so every host of a lost hub would reject it. */
+/**
+ * The remedy for missing data. It is never `hub init`, because a new hub has another root key, so every host of the
+ * lost hub would reject it.
+ */
 const CHECK_WITH_CONFIG = 'rollcall doctor --config FILE  # the file that the hub starts with';
 const RESTORE_ADVICE =
   'If the data is lost, restore a backup with `rollcall hub restore`. Run `rollcall hub init` only if this hub never existed, because existing hosts reject a new hub.';
@@ -138,7 +152,7 @@ function* evaluateKek(observed: ObservedHub): Iterable<Finding> {
     return;
   }
   const expected = stored.state === 'read' ? stored.kekFingerprint : null;
-  // systemd reads a key that belongs to root, and passes it to the hub as a credential.
+  // Root may own the key, because systemd reads such a key and passes it to the hub as a credential.
   const owner =
     kek.state === 'exists' && kek.uid === 0 && (kekFingerprint ?? kekProblem ?? isKekUnchecked) !== undefined ? 0 : uid;
   const isInside = kekPath.startsWith(`${dir}/`);
@@ -160,6 +174,7 @@ function* evaluateKek(observed: ObservedHub): Iterable<Finding> {
   }
 }
 
+/** Reports the offline root keys (the hub root and the CA root) if they are still on this machine. */
 function evaluateOfflineKey({ offlineKey, certificateRoot, offlineKeyPath }: ObservedHub): Finding[] {
   const paths = [
     ...(offlineKey.state === 'absent' ? [] : [offlineKeyPath]),
@@ -286,7 +301,7 @@ function otherRoot(what: string): Finding {
   return { code: 'hub_root_mismatch', about: 'hub-root.json', text, remedy: printRoot };
 }
 
-/** The failed self-checks of the running hub. */
+/** Returns a finding for each failed check of the running hub. */
 function evaluateRunning({ dir, running }: ObservedHub): Finding[] {
   return (running?.checks ?? [])
     .filter(({ ok }) => !ok)

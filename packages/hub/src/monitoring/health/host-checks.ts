@@ -1,4 +1,10 @@
-/** Hosts that need an operator. These are not self-checks, because a host must not affect the hub's health. */
+/**
+ * Finds the hosts that need an operator's attention, for `rollcall hub status`, `rollcall doctor` and the metrics.
+ * These are separate from the hub's self-checks, because a host must not be able to affect the hub's health.
+ *
+ * A host is *reverted* if it has gone back to an older version of a secret. It is *ahead* if it has a newer version
+ * than the hub, which happens after the hub was restored from a backup.
+ */
 import { limits } from '@rollcall/core/limits';
 import { describeEnding, describeReverted, describeUnconfirmed } from '@rollcall/core/wording';
 import type { EndingRow, HubStatusAnswer } from '@rollcall/protocol';
@@ -14,7 +20,11 @@ import { isMajorityAhead, listHostsAhead } from '../../secrets/assignments/hosts
 import { listUnconfirmedAfterRotation } from '../../secrets/versions/unconfirmed-hosts.ts';
 import { inSlices } from '../../transactions/in-slices.ts';
 
-/** Reads only the cache, because overdue renewals matter most while the database is down. */
+/**
+ * Returns the hosts whose recovery is `waiting` for approval, whose disk was `copied`, whose certificate renewal is
+ * `overdue`, and that are `reverted`. Reads only the cache, because overdue renewals matter most while the database is
+ * down. Throws `unavailable` while the hub is still loading its hosts.
+ */
 export async function findHostProblems({ clock, registry, secrets, reports }: Using<'evidence'>) {
   const time = clock.read();
   const found: Record<'waiting' | 'copied' | 'overdue', string[]> = { waiting: [], copied: [], overdue: [] };
@@ -29,7 +39,7 @@ export async function findHostProblems({ clock, registry, secrets, reports }: Us
   return { ...found, reverted };
 }
 
-/** Failed checks for `status` and `doctor`. */
+/** Returns a failed check for each kind of host problem that exists, with advice. Checks that pass are omitted. */
 export async function checkHosts(hub: Using<'evidence'>) {
   const { waiting, copied, overdue, reverted } = await findHostProblems(hub);
   const check = (name: string, hosts: readonly string[], fact: string, next = 'See `rollcall pin show HOST`.') =>
@@ -37,7 +47,8 @@ export async function checkHosts(hub: Using<'evidence'>) {
   const askAgent = 'Run `rollcall agent status` on those hosts to see the cause.';
   const endings = await listEndings(hub);
   const ahead = new Map(await listHostsAhead(hub));
-  // `hosts_ahead` would advise an adoption that the hub refuses.
+  // Omit secrets that must be rotated after a leak. For them, `hosts_ahead` would advise an adoption that the hub
+  // refuses.
   for (const { secret, next } of endings) if (next === 'rotate_after_leak') ahead.delete(secret);
   const adoptable: string[] = [];
   for (const secret of ahead.keys()) if (await isMajorityAhead(hub, secret)) adoptable.push(secret);
@@ -64,7 +75,7 @@ export async function checkHosts(hub: Using<'evidence'>) {
 
 async function checkCompromises(hub: Using<'evidence'>): Promise<HubStatusAnswer['checks']> {
   const failed = (detail: string): HubStatusAnswer['checks'] => [{ name: 'compromised_hosts', ok: false, detail }];
-  // The status must still show the hub's own checks, which have the cause.
+  // Do not throw if the database fails: the status must still show the hub's own checks, which report the cause.
   const rows = await listOpenCompromises(hub).catch(() => undefined);
   if (rows === undefined) return failed('The hub cannot read its list of compromised hosts. Run `rollcall doctor`.');
   const [first, ...others] = rows;
@@ -81,6 +92,7 @@ async function checkCompromises(hub: Using<'evidence'>): Promise<HubStatusAnswer
   );
 }
 
+/** Reports the rotations that a restore has lost. Describes the first one, and lists the secrets of the others. */
 function checkEndings([first, ...others]: readonly EndingRow[]) {
   if (first === undefined) return [];
   const names = listNames(others.map(({ secret }) => secret));
@@ -88,6 +100,7 @@ function checkEndings([first, ...others]: readonly EndingRow[]) {
   return [{ name: 'lost_rotation', ok: false, detail: describeEnding(first) + more }];
 }
 
+/** Reports the hosts that have not confirmed that they reject the old version after a rotation. */
 async function checkUnconfirmed(hub: Using<'evidence'>) {
   const rows = await listUnconfirmedAfterRotation(hub);
   if (rows.length === 0) return [];
@@ -96,7 +109,7 @@ async function checkUnconfirmed(hub: Using<'evidence'>) {
   return [{ name: 'unconfirmed_hosts', ok: false, detail: `${shown} See \`rollcall host show HOST\`.` }];
 }
 
-/** Describes only the first host, because one outdated image can revert hundreds. */
+/** Reports reverted hosts. Describes only the first one in detail, because one outdated image can revert hundreds. */
 async function checkReverted(hub: Using<'evidence'>, hosts: readonly HostEntry[]) {
   // Without the database, the hub's own checks fail, and the status must still show them.
   const [first] = await listReverted(hub, hub.db, hosts.slice(0, 1)).catch(() => []);

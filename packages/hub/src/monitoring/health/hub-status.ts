@@ -1,4 +1,7 @@
-/** What a running hub says about itself, to `rollcall hub status` and `rollcall doctor`. */
+/**
+ * Builds what a running hub reports about itself to `rollcall hub status` and `rollcall doctor`: its version and
+ * addresses, its replicas and keys, its self-checks, the problems of hosts, and tests of its KMS keys.
+ */
 
 import { encodeBase64url } from '@rollcall/core/bytes';
 import type { HubRootFile } from '@rollcall/core/keys';
@@ -28,6 +31,7 @@ export interface HubInfo {
 
 export type HubStatus = () => Promise<HubStatusAnswer>;
 
+/** Registers the operator API routes for the status, the diagnosis and the readiness of the hub. */
 export function registerHealthRoutes(
   on: OperatorRegister,
   hub: Using<'evidence' | 'kms'>,
@@ -39,6 +43,10 @@ export function registerHealthRoutes(
   on(routes.readiness, async () => showReadiness(hub, await checks()));
 }
 
+/**
+ * Returns a function that builds the current status. While the database does not answer, the status omits the parts
+ * that need it.
+ */
 export function createHubStatus(
   hub: Using<'evidence' | 'keys' | 'replicas'>,
   checks: SelfChecks,
@@ -52,7 +60,7 @@ export function createHubStatus(
     return {
       ...info,
       ...(chart && { reminders: chart.reminders() }),
-      // The checks report a database that fails.
+      // Ignore a database failure here, because the checks report it.
       ...(!isSilent && (await showLenience(hub).catch(() => ({})))),
       replicas: await listReplicas(hub, isSilent),
       startedAt,
@@ -68,6 +76,7 @@ export function createHubStatus(
   };
 }
 
+/** Returns the contents of `hub-root.json`, the file from which hosts learn which hub to trust. */
 export function toHubRootJson(trust: HubRootFile): HubRootFileJson {
   return {
     v: 1,
@@ -81,8 +90,9 @@ export function toHubRootJson(trust: HubRootFile): HubRootFileJson {
 }
 
 /**
- * For `rollcall doctor`. The hub tries its KMS keys itself, because only it has their credentials. It never encrypts:
- * a running hub does not need to, and Vault would create a missing key.
+ * Tests the hub's KMS keys for `rollcall doctor`. If a KMS wraps the key-encryption key, also verifies the database's
+ * contents. The hub does this itself, because only the hub has the KMS credentials. It never tests encryption: a
+ * running hub does not need to encrypt, and HashiCorp Vault would create a missing key.
  */
 async function diagnoseHub({ db, vault, authorities, wrappedKek }: Using<'kms'>): Promise<HubDiagnosis> {
   const signers = authorities.trusted.flatMap(({ remote }) => remote ?? []);
@@ -101,6 +111,9 @@ async function diagnoseHub({ db, vault, authorities, wrappedKek }: Using<'kms'>)
   };
 }
 
+/**
+ * Waits for a KMS call, and returns whether it passed, failed or was denied. Rethrows errors that are not KMS failures.
+ */
 async function evaluateCall(
   platform: string,
   action: 'decrypt' | 'sign',

@@ -1,4 +1,8 @@
-/** The hub's self-checks. A host cannot cause any of them to fail. */
+/**
+ * The hub's checks of its own health: its database, disk, trust record, keys, certificates, background jobs, time and
+ * settings. They are used for readiness, for `rollcall hub status` and for the metrics. A check with `isWarning` is
+ * reported when it fails, but leaves the hub ready. A host cannot cause any of these checks to fail.
+ */
 
 import { isDeepStrictEqual } from 'node:util';
 import { type AuthMethodPolicy, noPolicy } from '@rollcall/core/auth-methods';
@@ -18,9 +22,10 @@ import { checkRevocationList } from '../../keys/revocations/list-gaps.ts';
 import type { Checkpoints } from '../../operations/back-up/checkpoint.ts';
 import { inSlices } from '../../transactions/in-slices.ts';
 
-/** How long the self-check waits for its write. Below the default scrape timeout of Prometheus. */
+/** How long the database check waits for its write. This is less than the default scrape timeout of Prometheus. */
 export const DATABASE_CHECK_MS = 5_000;
 
+/** Runs all checks, and returns both those that passed and those that failed. */
 export type SelfChecks = () => Promise<HubCheck[]>;
 
 const silentDatabase: HubCheck = {
@@ -29,7 +34,10 @@ const silentDatabase: HubCheck = {
   hint: `The database did not complete a write within ${DATABASE_CHECK_MS / 1_000} s. Check the PostgreSQL server, its locks and its synchronous standby.`,
 };
 
-/** If so, do not query the database, because each query would wait for its own timeout. */
+/**
+ * Returns whether the database check timed out. If it did, do not query the database, because each query would wait for
+ * its own timeout.
+ */
 export function isDatabaseSilent(checks: readonly HubCheck[]): boolean {
   return checks.includes(silentDatabase);
 }
@@ -40,7 +48,9 @@ interface DatabaseDisk {
   readonly freeBytes: () => number | null;
 }
 
-/** `areJobsAlive`: whether the periodic jobs ran recently. */
+/**
+ * Returns the function that runs the checks. `observed.areJobsAlive` says whether the periodic jobs have run recently.
+ */
 export function createSelfChecks(
   hub: Using<'keys' | 'replicas' | 'listeners'>,
   observed: {
@@ -113,6 +123,7 @@ function checkAuthority({ authorities: { issuing, trusted }, clock }: Caches): H
   return [...checkAuthorityEnds(ends, clock.now()), { code: 'authority_trusted', ok: trusted.length > 0, hint }];
 }
 
+/** Like `checkDatabase`, but returns `silentDatabase` if the write takes longer than `DATABASE_CHECK_MS`. */
 async function checkDatabaseInTime(hub: Basics): Promise<HubCheck> {
   const answered = new AbortController();
   const late = hub.clock.sleep(DATABASE_CHECK_MS, answered.signal).then(() => silentDatabase);
@@ -121,7 +132,7 @@ async function checkDatabaseInTime(hub: Basics): Promise<HubCheck> {
 
 /** Tests a write, because reads still succeed on a full or read-only disk. */
 async function checkDatabase(hub: Basics): Promise<HubCheck> {
-  // In a transaction, so that it cannot overwrite a later time.
+  // Store the hub's time as the test write. Use a transaction, so that it cannot overwrite a later time.
   const write = transact(hub.db, (tx) => hub.clock.save(tx));
   const code = await write.then(
     () => null,
@@ -134,7 +145,10 @@ async function checkDatabase(hub: Basics): Promise<HubCheck> {
   return { code: 'database', ok: code === null, hint };
 }
 
-/** A write can succeed on a full disk, because SQLite reuses its files. The hub stays ready until writes fail. */
+/**
+ * Warns about low disk space. The write test is not enough, because SQLite reuses space in its files, so a write can
+ * succeed on a full disk. The hub stays ready until writes fail.
+ */
 function checkDiskSpace(disk: DatabaseDisk | undefined): HubCheck {
   const freeBytes = disk?.freeBytes() ?? null;
   const mib = (bytes: number) => `${Math.floor(bytes / 1_048_576)} MiB`;
@@ -143,21 +157,21 @@ function checkDiskSpace(disk: DatabaseDisk | undefined): HubCheck {
 }
 
 /**
- * Anyone can request this check, so it reads only changes, and concurrent callers share one read
- * (docs/design/identity.md#refusals).
+ * Checks for damaged rows of hosts and of auth method rules. Anyone can request this check, so it reads only the
+ * changes, and concurrent callers share one read (docs/design/identity.md#refusals).
  */
 async function checkHosts(
   { clock, registry }: Caches,
   isSilent: boolean,
 ): Promise<readonly [hosts: HubCheck, authMethods: HubCheck]> {
   const damaged: string[] = [];
-  const undecided: string[] = [];
+  const unreadableRules: string[] = [];
   const isRead = isSilent || (await succeeds(registry.catchUp()));
   await inSlices(clock, registry.cached(), (entry) => {
     if (isUnreadable(entry)) damaged.push(entry.id);
-    if (isAnyUnreadable(entry.authMethods)) undecided.push(entry.id);
+    if (isAnyUnreadable(entry.authMethods)) unreadableRules.push(entry.id);
   });
-  if (isAnyUnreadable(registry.fleetAuthMethods)) undecided.unshift('the fleet');
+  if (isAnyUnreadable(registry.fleetAuthMethods)) unreadableRules.unshift('the fleet');
   const hint = isRead
     ? `The database rows for ${listNames(damaged)} are damaged. If someone changed them, follow docs/operations/backup.md#after-tampering. Otherwise, rejoin each host: \`rollcall host rejoin HOST\`.`
     : 'The hub cannot read its hosts and pinned keys. Check the disk, owner and mode of the database.';
@@ -165,8 +179,8 @@ async function checkHosts(
     { code: 'pin_store', ok: isRead && damaged.length === 0, hint },
     {
       code: 'auth_method_policy',
-      ok: undecided.length === 0,
-      hint: `The hub cannot read the auth method rules for ${listNames(undecided)}, so it rejects the affected methods. Set the rules again: \`rollcall auth-method allow\` or \`rollcall auth-method deny\`.`,
+      ok: unreadableRules.length === 0,
+      hint: `The hub cannot read the auth method rules for ${listNames(unreadableRules)}, so it rejects the affected methods. Set the rules again: \`rollcall auth-method allow\` or \`rollcall auth-method deny\`.`,
     },
   ];
 }
@@ -175,7 +189,10 @@ function isAnyUnreadable(policy: AuthMethodPolicy): boolean {
   return policy !== noPolicy && Object.values(policy).includes('unreadable');
 }
 
-/** A problem that needs an operator's decision takes precedence over a write failure. */
+/**
+ * Checks the trust record, the file with which the hub detects a restored database. A problem that needs an operator's
+ * decision fails the check, and takes precedence. Missing triggers and a failed write are only warnings.
+ */
 async function checkTrustRecord(
   { db, trust: { problem, writeFailure } }: Basics,
   isSilent: boolean,
@@ -206,7 +223,10 @@ function checkCheckpoint(failure: string | null): HubCheck {
   return { code: 'checkpoint', ok: failure === null, hint, isWarning: true };
 }
 
-/** Only a warning, because settings differ for a moment whenever an operator changes them. */
+/**
+ * Checks that all replicas use the same settings. This is only a warning, because settings differ for a moment whenever
+ * an operator changes them.
+ */
 function checkSettings({ replicas, settings }: Using<'replicas'>): HubCheck {
   const own: Readonly<Record<string, unknown>> = { ...settings };
   const differences = replicas.others().flatMap(({ name, settings: theirs }) =>
@@ -219,7 +239,7 @@ function checkSettings({ replicas, settings }: Using<'replicas'>): HubCheck {
   return { code: 'replica_settings', ok: differences.length === 0, hint, isWarning: true };
 }
 
-/** Each host keeps a connection open between its heartbeats. */
+/** Warns if the open file limit is too low for the fleet. Each host keeps a connection open between its heartbeats. */
 function checkConnections({ registry, connections }: Using<'listeners'>): HubCheck {
   const isLimitedByFiles = connections.hosts < limits.connections;
   const hint = `The hub can keep open only ${connections.hosts} connections, but ${registry.size} hosts are registered. Raise its open file limit (systemd: \`LimitNOFILE=65536\`), then restart the hub. One replica supports at most ${limits.connections} connections.`;
@@ -231,7 +251,10 @@ function checkConnections({ registry, connections }: Using<'listeners'>): HubChe
   };
 }
 
-/** Only a warning: the hub must stay in service so that hosts can confirm the wall clock. */
+/**
+ * Checks that the wall clock agrees with the hub's own time. This is only a warning, because the hub must stay in
+ * service so that hosts can confirm the wall clock.
+ */
 function checkTime({ clock }: Basics): HubCheck {
   const time = clock.read();
   if (isWallClockCorrected(time)) {
@@ -246,7 +269,8 @@ function checkTime({ clock }: Basics): HubCheck {
     aheadMs > 0
       ? `The wall clock says ${wall}, but the hub’s own time, which it counts from elapsed time, is ${own}. Deadlines follow elapsed time until the wall clock is confirmed. After a leak, the hub answers the old version with 503 once the wall clock is past its deadline, but hosts keep accepting it. If the wall clock is right, run \`rollcall hub accept-time\`, or wait for ${limits.confirmingHosts} hosts with matching clocks to confirm it. If it is wrong, correct it.`
       : `The wall clock says ${wall}, which is behind the hub’s time ${own}. If the wall clock is wrong, correct it. If it is right, run \`rollcall hub accept-time\`.`;
-  // Hub time follows a small jump forward, but not its correction. Hosts with correct clocks are then flagged.
+  // The hub's time follows a small forward jump of the wall clock, but not its later correction. Hosts with correct
+  // clocks are then reported as unsynchronized.
   const isLeftAhead = -offsetMs > limits.unsynchronizedMs;
   return { code: 'hub_time', ok: aheadMs === 0 && !isLeftAhead, hint, isWarning: true };
 }

@@ -1,4 +1,8 @@
-/** Collects the current values of all metrics. */
+/**
+ * Collects the current values of all the hub's Prometheus metrics for a scrape. `metricTable` defines their names and
+ * labels, and `rotation-values.ts` computes those about rotations. While the database is unavailable, the metrics that
+ * depend on it have no samples, and the others are still reported.
+ */
 
 import { authMethods, isAccepted, noPolicy } from '@rollcall/core/auth-methods';
 import { limits } from '@rollcall/core/limits';
@@ -36,16 +40,17 @@ import {
 } from './rotation-values.ts';
 import { secretValues } from './secret-values.ts';
 
+/** The statistics of one background job. */
 export interface JobMetrics {
   readonly name: string;
-  /** Reset to 0 by a successful round. */
+  /** The number of consecutive failed rounds. A successful round resets it to 0. */
   readonly failuresInARow: number;
   readonly failures: number;
   /** Durations of all rounds, in seconds. */
   readonly durations: Histogram;
 }
 
-/** Values that are not part of `Hub`. */
+/** The sources of metrics that are not part of `Hub`. */
 export interface MetricSources {
   readonly version: string;
   readonly checks: SelfChecks;
@@ -65,6 +70,7 @@ export interface Sample {
 
 export type MetricValues = Readonly<Record<MetricName, readonly Sample[]>>;
 
+/** Runs the self-checks, and returns the samples of every metric. */
 export async function collectValues(
   hub: Using<'liveness' | 'leases' | 'evidence' | 'keys' | 'replicas' | 'audit'>,
   sources: MetricSources,
@@ -102,6 +108,7 @@ export async function collectValues(
   };
 }
 
+/** Returns the metrics that come from this replica's in-memory counters. */
 function countValues({ counts, secrets, refused, clock }: Using<'evidence'>) {
   const refusedSinceMs = clock.now() - limits.refusedCallerAlertMs;
   const usesBySecret = counts.read('secret_uses');
@@ -130,6 +137,7 @@ function countValues({ counts, secrets, refused, clock }: Using<'evidence'>) {
   };
 }
 
+/** Returns the metrics that need the database and the complete list of hosts. */
 async function registryValues(
   hub: Using<'leases' | 'evidence' | 'replicas'>,
   readDependents: DependentsWatch,
@@ -225,7 +233,7 @@ async function countHosts(hub: Using<'leases' | 'evidence'>) {
 }
 
 function countDeliveriesDue(counts: Map<string, number>, { status, pinState, assignments }: HostEntry): void {
-  // A host without a pin, such as one without an agent, gets no deliveries and would count forever.
+  // A host without a pinned key, such as one without an agent, gets no deliveries, and so would count forever.
   if (status !== 'active' || pinState !== 'pinned') return;
   for (const { secret, wanted } of assignments) {
     if (wanted !== undefined && wanted.ackedRevision < wanted.revision) count(counts, secret);
@@ -242,7 +250,10 @@ function phaseValues(secret: string, rotation: Rotation | undefined): readonly S
 
 type RegistryMetric = keyof typeof unreadableRegistry;
 
-/** Without the database, these metrics have no values, because 0 would be wrong. `rollcall_check_ok` reports that. */
+/**
+ * The metrics that have no samples while the database is unavailable, because 0 would be wrong. `rollcall_check_ok`
+ * reports the failure.
+ */
 const unreadableRegistry = {
   rollcall_hosts: [],
   rollcall_hosts_auth_failing: [],
@@ -300,6 +311,7 @@ function authorityEnds({ authorities: { issuing } }: Caches): readonly Certifica
   ];
 }
 
+/** Counts, for each kind of certificate and each time horizon, the certificates that expire within that horizon. */
 function expiring(certificates: readonly CertificateEnd[], nowMs: number): readonly Sample[] {
   return metricTable.rollcall_certificates_expiring.labels.kind.flatMap((kind) =>
     Object.entries(certificateHorizonsMs).map(([within, horizonMs]) => ({
@@ -309,13 +321,16 @@ function expiring(certificates: readonly CertificateEnd[], nowMs: number): reado
   );
 }
 
-/** Includes labels with a count of 0, because Prometheus cannot calculate an increase from a series' first sample. */
+/**
+ * Returns a sample for each known or counted label value. Includes counts of 0, because Prometheus cannot calculate an
+ * increase from the first sample of a series.
+ */
 function byLabel(label: string, known: readonly string[], counted: ReadonlyMap<string, number>) {
   const words = new Set([...known.filter((word) => word !== anyErrorCode), ...counted.keys()]);
   return samples(label, [...words], (word) => counted.get(word));
 }
 
-/** The values of the metrics of pools. */
+/** Returns the metrics of pools. Those that count hosts have no samples until all hosts are loaded. */
 export function poolValues({ pools, registry, clock }: Using<'pools'>) {
   // Until all hosts are loaded, any count would be wrong.
   const survey = registry.isLoaded ? pools.survey() : undefined;

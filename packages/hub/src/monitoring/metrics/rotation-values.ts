@@ -1,4 +1,8 @@
-/** The metrics of rotations, rehearsals and unexpected versions. */
+/**
+ * Computes the Prometheus metrics about rotations, rehearsals and unexpected versions of secrets, for
+ * `collect-values.ts`. A *blocker* is a problem that keeps a rotation's phase from finishing. A *rehearsal* is a trial
+ * rotation that always rolls back. A host has *proven* a version when it has confirmed that it applied the assignment.
+ */
 import { isActionable, isRehearsal, judgePhase, type Rotation } from '@rollcall/core/rotation';
 import { isDrop } from '@rollcall/core/seal';
 import { metricTable } from '@rollcall/protocol';
@@ -28,7 +32,7 @@ export interface Count {
   readonly value: number;
 }
 
-/** One sample for each value of a label. */
+/** Returns one sample for each value of a label. `undefined` and `false` count as 0, and `true` as 1. */
 export function samples<Word extends string>(
   label: string,
   words: readonly Word[],
@@ -47,23 +51,29 @@ interface RotationCounts {
 
 const verdicts = metricTable.rollcall_rotation_items.labels.verdict;
 
+/**
+ * Counts a running rotation's blockers, those that an operator can act on, the hosts that its deadline would lock out,
+ * and its items by verdict.
+ */
 export function countRotation(view: PolicyView, nowMs: number): RotationCounts {
   const { rotation, blockers, heldUntilMs } = view;
-  const judged = judgePhase(view);
+  const evaluated = judgePhase(view);
   const actionable = blockers.filter(
     (one) => isActionable(one) && (heldUntilMs === undefined || one.code !== 'switch_pending'),
   );
-  // A rotation without blockers seems to wait for an operator. These times are for allowed hours, and for the next run of a job.
-  const waits = [heldUntilMs, ...judged.unverified.map(({ untilMs }) => untilMs)].filter((ms) => ms !== undefined);
+  // Count timed waits (for the allowed hours, or for the next run of a job) as blockers. Otherwise the rotation would
+  // have no blockers, and would seem to be waiting for an operator.
+  const waits = [heldUntilMs, ...evaluated.unverified.map(({ untilMs }) => untilMs)].filter((ms) => ms !== undefined);
   return {
     rotation,
     blockers: blockers.length + waits.length,
     actionable: actionable.length,
     wouldCutOff: hostsDeadlineWouldCutOff(view, nowMs).length,
-    byVerdict: new Map(verdicts.map((verdict) => [verdict, judged[verdict].length])),
+    byVerdict: new Map(verdicts.map((verdict) => [verdict, evaluated[verdict].length])),
   };
 }
 
+/** Returns the per-secret metrics for these counts. A secret without a running rotation has the value 0. */
 export function rotationValues(
   rotations: readonly ReadRotation[],
 ): Record<`rollcall_rotation_${'blockers' | 'actionable_blockers' | 'items' | 'would_cut_off'}`, readonly Count[]> {
@@ -79,7 +89,7 @@ export function rotationValues(
   };
 }
 
-/** The metrics of rehearsals and their schedules. */
+/** Returns the metrics of rehearsals and their schedules. */
 export async function rehearsalValues(hub: Caches) {
   const schedules = await listRehearsalRows(hub);
   const names = await listTokenNames(hub.db);
@@ -92,7 +102,7 @@ export async function rehearsalValues(hub: Caches) {
   const rehearsed = new Set(rows.map(({ secret }) => secret));
   const tokens = [];
   for (const secret of names) {
-    // The newest one may have no result yet.
+    // Read the last two rehearsals, because the newest one may have no result yet.
     const reports = rehearsed.has(secret) ? await awaitOrUnreadable(showRehearsals(hub, 2, secret)) : [];
     if (reports !== 'unreadable') tokens.push({ labels: { secret }, reports });
   }
@@ -111,7 +121,10 @@ export async function rehearsalValues(hub: Caches) {
   };
 }
 
-/** Metrics of versions of secrets that the hub does not expect. */
+/**
+ * Returns the metrics about hosts and rotations whose versions differ from what the hub expects. `reverted` lists the
+ * hosts that have gone back to an older version.
+ */
 export async function versionValues(hub: Using<'evidence'>, reverted: readonly HostEntry[]) {
   const ahead = await listHostsAhead(hub);
   const lost = (await listEndings(hub)).map(({ secret }) => secret);
@@ -133,6 +146,9 @@ function revertedValues(hub: Using<'evidence'>, hosts: readonly HostEntry[]) {
   );
 }
 
+/**
+ * Returns, for each shared token, how many hosts have not confirmed that they reject the old version after a rotation.
+ */
 export async function unconfirmedValues(hub: Using<'evidence'>) {
   const rows = await listUnconfirmedAfterRotation(hub);
   return hub.secrets.tokens().map((secret) => ({
@@ -143,7 +159,7 @@ export async function unconfirmedValues(hub: Using<'evidence'>) {
 
 interface ReadRotation {
   readonly secret: string;
-  /** Only while a rotation runs, and not for a rehearsal. */
+  /** Present only while a rotation runs, and not for a rehearsal. */
   readonly counts?: RotationCounts | undefined;
 }
 
@@ -152,6 +168,7 @@ interface TokenReading extends ReadRotation {
   readonly unproven: number;
 }
 
+/** Returns the counts for each shared token. Omits a token whose rotation has damaged rows. */
 export async function viewTokens(hub: Using<'evidence' | 'replicas'>): Promise<readonly TokenReading[]> {
   const running = await listRunning(hub.db, hub.vault);
   const unproven = await countUnproven(hub);
@@ -182,7 +199,7 @@ async function viewUnderPolicy(hub: Using<'evidence' | 'replicas'>, db: Db, rota
   return addPolicy(hub, db, await tokenRotator.view(hub, db, rotation), policy);
 }
 
-/** Omits a rotation whose rows are damaged. */
+/** Returns the counts for the rotations in `NAMED_ROTATIONS`. Omits a rotation whose rows are damaged. */
 export async function readNamedRotations(hub: Using<'evidence' | 'replicas'>): Promise<readonly ReadRotation[]> {
   const read = async (secret: string): Promise<ReadRotation> => {
     const running = await findRunning(hub.db, hub.vault, secret);
@@ -193,7 +210,7 @@ export async function readNamedRotations(hub: Using<'evidence' | 'replicas'>): P
   return found.filter((rotation) => rotation !== 'unreadable');
 }
 
-/** Counts the hosts that have not proven the right version, with one query and one pass for all secrets. */
+/** Counts, by secret, the hosts that have not proven the right version. Uses one query and one pass for all secrets. */
 async function countUnproven(hub: Caches): Promise<ReadonlyMap<string, number>> {
   const counts = new Map<string, number>();
   const count = (secret: string): unknown => counts.set(secret, (counts.get(secret) ?? 0) + 1);

@@ -1,4 +1,8 @@
-/** Summarizes all secrets, except for their plans. An idle secret adds no statement and no visit of a host. */
+/**
+ * Builds the one-row summary of each secret for lists of secrets: its kind, owner, age, schedule and running rotation,
+ * and what needs an operator's attention. It does not predict whether a rotation would succeed; `secret-list.ts` adds
+ * that. To keep long lists fast, an idle secret causes no additional query and no pass over the hosts.
+ */
 
 import { HEALING_HEARTBEATS } from '@rollcall/core/internal/causes';
 import { describeDamaged } from '@rollcall/core/internal/declaring';
@@ -25,10 +29,14 @@ import { listNotices, type Notice } from '../webhook/notices.ts';
 
 const DAMAGED = { text: 'A record of this secret is damaged. See `rollcall doctor`.' };
 
+/**
+ * Returns the summaries of all secrets, most urgent first. The `readiness` of an idle secret that can be rotated is
+ * `unplanned`. A secret with damaged rows is included, with a note in `needs`.
+ */
 export async function readSummaries(hub: Using<'evidence' | 'replicas'>): Promise<SecretSummary[]> {
   const issuers = new Map(await listIssuers(hub.db, hub.vault));
   const schedules = new Map(await listSchedules(hub, 'rotation'));
-  // The cache does not follow a pause.
+  // Read the running rotations from the database, because the cache is not updated when one is paused.
   const runs = await listRunning(hub.db, hub.vault);
   const generated = await listGenerated(hub.db);
   const verifications = await listVerifications(hub);
@@ -85,15 +93,19 @@ function showRunning(rotation: Readable<Rotation> | undefined): SecretSummary['r
   return { id, phase, reason, isPaused: pausedBecause !== null };
 }
 
+/**
+ * Returns the secret's age and schedule. If `isExact` is false, the value was imported, and may be older than its age
+ * says.
+ */
 function showTimes(
   { secrets, clock }: Caches,
   name: string,
   found: Readable<EvaluatedSchedule> | undefined,
   isExact: boolean,
 ): Pick<SecretSummary, 'age' | 'overdue' | 'schedule'> {
-  const judged = found === 'unreadable' ? undefined : found;
-  const every = judged?.schedule.every ?? null;
-  const isRunLate = found === 'unreadable' || judged?.isOverdue === true;
+  const evaluated = found === 'unreadable' ? undefined : found;
+  const every = evaluated?.schedule.every ?? null;
+  const isRunLate = found === 'unreadable' || evaluated?.isOverdue === true;
   const periodMs = every === null ? undefined : parseDuration(every);
   const versions = secrets.versions(name);
   const version = versions.find(({ state }) => state === 'current')?.version;
@@ -101,11 +113,14 @@ function showTimes(
   return {
     age: age === undefined || version === undefined ? null : { version, since: toTime(age.sinceMs), isExact },
     overdue: age?.isOverdue ?? isRunLate,
-    schedule: found === undefined ? null : { every, due: judged === undefined ? null : toTime(judged.startMs) },
+    schedule: found === undefined ? null : { every, due: evaluated === undefined ? null : toTime(evaluated.startMs) },
   };
 }
 
-/** The secrets whose current value was new when the hub stored it. For a first version, only the audit log says so. */
+/**
+ * Returns the secrets whose current value was new when the hub stored it, so that its age is exact. For a first
+ * version, only the audit log says whether it was created or imported.
+ */
 async function listGenerated(db: Db): Promise<ReadonlySet<string>> {
   const current = db.selectFrom('secret_versions as v').select('v.secret').where('v.state', '=', 'current');
   const rotated = await current
@@ -127,10 +142,13 @@ async function listGenerated(db: Db): Promise<ReadonlySet<string>> {
 
 type Deps = Using<'evidence' | 'replicas'>;
 
-/** What needs a person, by secret. These are the webhook's notices, without the time that it gives a fault to heal. */
+/**
+ * Returns what needs an operator, by secret. These are the same notices that the webhook sends, but without the delay
+ * that the webhook allows for a fault to resolve itself.
+ */
 async function listNeeds(hub: Deps): Promise<ReadonlyMap<string, readonly Notice[]>> {
   const notices = (await listNotices(hub, Math.floor(hub.clock.now()) - REMINDER_MS)).filter((one) =>
-    needsPerson(hub, one),
+    needsOperator(hub, one),
   );
   const needs = Map.groupBy(notices, secretOf);
   const faults = (await listFaults(hub, hub.db)).map((row) => ({ ...row, lastedMs: Infinity }));
@@ -142,8 +160,11 @@ async function listNeeds(hub: Deps): Promise<ReadonlyMap<string, readonly Notice
   return needs;
 }
 
-/** A cause with more than the healing time is a step that is merely slow. It counts once its phase is that old. */
-function needsPerson({ clock, secrets, settings }: Deps, notice: Notice): boolean {
+/**
+ * Returns whether a notice needs an operator now. A cause whose delay (`afterMs`) exceeds the time allowed for faults
+ * to resolve is a step that is only slow. It counts once the rotation's phase has lasted that long.
+ */
+function needsOperator({ clock, secrets, settings }: Deps, notice: Notice): boolean {
   if (notice.key !== undefined) return notice.type !== 'rotation.ended';
   const phaseMs = clock.now() - (secrets.rotation(secretOf(notice))?.phaseStartedAtMs ?? clock.now());
   const lastedMs = Math.max(phaseMs, HEALING_HEARTBEATS * settings.heartbeatMs);

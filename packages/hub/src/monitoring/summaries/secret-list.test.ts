@@ -84,7 +84,7 @@ it.each([false, true])('puts first what the webhook would announce (unattended: 
   ]);
 });
 
-it('calls nobody for an unattended rotation that only needs time', async () => {
+it('needs no operator for an unattended rotation that only needs time', async () => {
   await changePolicy(hub, 'fleet', { set: { unattended: true } }, operator);
   await rotateSecret(hub, { secret: 'fleet', auto: 'all' });
   expect(await listNotices(hub, 0)).not.toEqual([]);

@@ -1,4 +1,9 @@
-/** Serves the summaries of secrets, with as many plans as one request can afford. */
+/**
+ * Serves the list of secret summaries, and adds each idle secret's *readiness*. Readiness comes from a *plan*, which is
+ * a prediction of what would happen if a rotation started now. Plans are expensive, so they are cached, and one request
+ * computes only as many as fit into its time limit. Each cached plan has a *stamp* of the state that it was based on,
+ * which shows when it is outdated.
+ */
 import { isRollcallError } from '@rollcall/core/errors';
 import {
   evaluateKeptPlan,
@@ -24,16 +29,24 @@ type Outcome = Pick<SecretSummary, 'readiness' | 'obstacle'>;
 
 /** A list of up to this many secrets gets new plans with every request, unless the fleet is large. */
 const FEW_SECRETS = 10;
-/** Other requests begin no further plan after this time. */
+/** Any other request starts no further plan after it has been planning for this long. */
 const PLANNING_MS = 250;
-/** A pause takes a millisecond, which is longer than most plans. */
+/**
+ * How long to plan before yielding to other requests. Yielding after each plan would be too slow, because it takes a
+ * millisecond, which is longer than most plans.
+ */
 const PLANNING_SLICE_MS = 5;
 
+/**
+ * Registers the operator API route that lists the summaries. An operator whose token is limited to some secrets sees
+ * only those.
+ */
 export function registerSummaryRoutes(on: OperatorRegister, hub: Deps): void {
   const list = new SecretList(hub);
   on(routes.listSummaries, async ({ query, actor }) => ({ summaries: await list.read(query, actor.scope?.secrets) }));
 }
 
+/** The list of summaries, with its cache of plans. */
 export class SecretList {
   readonly #hub: Deps;
   readonly #plans = new Map<string, KeptPlan & Outcome & { readonly plannedAt: string }>();
@@ -43,6 +56,10 @@ export class SecretList {
     this.#hub = hub;
   }
 
+  /**
+   * Returns the summaries that match `query`, limited to the secrets in `visible` if that is given. A secret keeps the
+   * readiness `unplanned` if there was no time to plan it, and has `isOutdated` if its plan is based on older state.
+   */
   async read(query: SummariesQuery, visible?: readonly string[]): Promise<SecretSummary[]> {
     const hub = this.#hub;
     await hub.updates.catchUp();
@@ -58,10 +75,14 @@ export class SecretList {
     return rows.map((row) => ({ ...row, ...plans.get(row.name) }));
   }
 
-  /** What all plans depend on. Every change by an operator has an audit record. */
+  /**
+   * Returns values that change when the state that all plans depend on changes. The last audit record covers all
+   * changes by operators.
+   */
   async #readState(): Promise<readonly unknown[]> {
     const hub = this.#hub;
-    // `rotation plan` tests this each time, but an open dashboard must not keep the disk busy.
+    // `rotation plan` tests the trust record's disk each time. Limit it here, so that an open dashboard does not keep
+    // the disk busy.
     if (hub.clock.monotonic() - this.#testedWriteAtMs >= PLAN_RENEWED_MS) {
       this.#testedWriteAtMs = hub.clock.monotonic();
       await hub.trust.testWrite();
@@ -70,7 +91,10 @@ export class SecretList {
     return [await lastAuditSeq(hub.db), checksum, hub.trust.writeFailure];
   }
 
-  /** Returns the plans that may be shown. Secrets without one go first, from the top of the list, and then the oldest plans. */
+  /**
+   * Computes plans until the time limit, and returns the plans that may be shown, by secret. Secrets without a usable
+   * plan come first, in list order, followed by those with the oldest plans.
+   */
   async #renewPlans(
     stamps: ReadonlyMap<string, string>,
   ): Promise<Map<string, Outcome & Pick<SecretSummary, 'plannedAt' | 'isOutdated'>>> {
