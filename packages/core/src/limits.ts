@@ -1,4 +1,10 @@
-/** Limits that users rely on, or that several files share. Each name ends with its unit. Tuning is beside its user. */
+/**
+ * The limits, timeouts and defaults that users rely on, or that several files share. A name ends with its unit, or is a
+ * count. A constant that only tunes one module is defined in that module instead.
+ * The "hub" is the Rollcall server, and a "replica" is one of its processes. An "agent" runs on each host and sends the
+ * hub regular "heartbeats". A "token file" is where an agent writes a secret for a program. For rate limits,
+ * `…PerSecond` is the sustained rate, and `…Burst` is how many requests may arrive at once.
+ */
 import { auditListLimits } from './audit-list-limits.ts';
 import { type OldLimits, withOldLimits } from './legacy/limits.ts';
 
@@ -13,6 +19,7 @@ const table = {
   // Tokens
   masterMinBytes: 32,
   masterMaxBytes: 4_096,
+  /** A shorter imported token counts as weak. */
   importedTokenMinCharacters: 22,
   importedTokenMaxCharacters: 4_096,
   tokenTextMaxCharacters: 4_096,
@@ -25,12 +32,18 @@ const table = {
   hostTokensPerHost: 2,
   authMethodReasonCharacters: 200,
 
-  // Shared tokens: how many a host has, and what it reports about them in a heartbeat
+  // Shared tokens: how many a host can have, and what it reports about them in a heartbeat
   namedSecrets: 1_000,
-  /** For an agent that sends values in headers. Leaves room for other headers, and for longer values after a rotation. */
+  /**
+   * The total length of the tokens that an agent sends in headers. It leaves room for other headers, and for longer
+   * values after a rotation.
+   */
   presentedTokenCharacters: 12_288,
   tokenBatch: 1,
-  /** Two runs of a daily job, and two hours for a late one. */
+  /**
+   * By default, how long the old version must be unused before it can be disabled. It covers two runs of a daily job,
+   * plus two hours for a late one.
+   */
   quietWindowMs: 180_000_000, // 50 h
   /** How long the value of a disabled version is kept. */
   disabledVersionKeptMs: 2_592_000_000, // 30 d
@@ -38,13 +51,19 @@ const table = {
   enabledVersionMaxMs: 2_592_000_000, // 30 d
   /** How long `secret adopt` accepts the second version of a host. */
   adoptedVersionEnabledMs: 86_400_000, // 1 d
-  /** The most version numbers that the hub skips for a host that claims to be ahead, or for an adopted version. */
+  /**
+   * The most version numbers that the hub skips for a host that claims to have a newer version, or for an adopted
+   * version.
+   */
   lostVersions: 1_000,
   /** How many refused callers the hub tracks per disabled version. */
   refusedCallers: 100,
   /** How long a refused caller counts for the alert. */
   refusedCallerAlertMs: 3_600_000, // 1 h
-  /** After this time without the old version, any use of the right version ends the report of a reverted host. */
+  /**
+   * A host that went back to an old version is reported as reverted. After this time without the old version, any use
+   * of the right version clears that report.
+   */
   reversionQuietMs: 900_000, // 15 min
   ownersPerSecret: 20,
   ownerPlaceCharacters: 200,
@@ -55,51 +74,67 @@ const table = {
   /** How long a phase of a rehearsal may stay blocked, by default. A search for copies can take 10 minutes. */
   rehearsalPhaseTimeoutMs: 900_000, // 15 min
   rehearsalPhaseMaxMs: 2_592_000_000, // 30 d
-  /** How late a rehearsal may start, or end a phase, before it counts as overdue. */
+  /** How late a rehearsal may start, or finish a phase, before it counts as overdue. */
   rehearsalOverdueMs: 3_600_000, // 1 h
-  /** How many findings a report lists, and how many reports the history lists. */
+  /** How many findings the report of a rehearsal lists. */
   rehearsalFindings: 200,
+  /** How many reports the history of rehearsals lists. */
   listedRehearsals: 50,
   tokenFilesPerHost: 1_000,
   issuersPerHost: 8,
-  /** Daemons under `rollcall run` that share one token file. */
+  /** How many daemons under `rollcall run` can share one token file. */
   programsPerTokenFile: 256,
-  /** Services that a host reports, and those that it reported earlier in the running rotation. Grows with its reports. */
+  /**
+   * How many services the hub tracks for a host, including those reported earlier in the running rotation. This is a
+   * minimum: the limit grows with the number that the host reports.
+   */
   servicesPerHost: 32,
-  /** Names of services that the metrics of one secret have. Hosts choose them, so further ones share one label. */
+  /**
+   * How many service names appear in the metrics of one secret. Hosts choose the names, so further ones share one
+   * label.
+   */
   servicesInMetrics: 20,
-  /** In one report: two accepted versions, the refused ones, and two that were accepted before. */
+  /**
+   * How many versions one usage report counts: two accepted versions, the refused ones, and two that were accepted
+   * before.
+   */
   countedVersions: 8,
   useSamplesPerToken: 8,
   userAgentCharacters: 128,
   routeCharacters: 128,
 
   // Service identities
-  /** With the host's own certificates, all of them fit into `certificatesBurst`. */
+  /** Chosen so that these certificates and the host's own together fit into `certificatesBurst`. */
   identitiesPerHost: 4,
   workloadSockets: 16,
   workloadConnections: 256,
 
   // Token files
   tokenFilePathCharacters: 1_000,
-  /** Symbolic links in a path: as many as Linux follows. */
+  /** How many symbolic links a path may contain, which is as many as Linux follows. */
   tokenFilePathLinks: 40,
-  /** The last part of the path. The agent appends to it for its own files, and names have at most 255 bytes. */
+  /**
+   * The length of the last part of the path. The agent appends suffixes for its own files, and a file name has at most
+   * 255 bytes.
+   */
   tokenFileNameBytes: 200,
   /** How often an agent checks its token files for outside changes. */
   tokenFileCheckMs: 60_000,
-  /** Bounds reads of a file that another user may have replaced. Fits the longest tokens in any format. */
+  /** Limits reads of a file that another user may have replaced. The longest tokens fit in any format. */
   tokenFileMaxBytes: 262_144, // 256 KiB
   tokenFileReloadTimeoutMs: 10_000,
   tokenFileReloadTimeoutMaxMs: 300_000, // 5 min
   tokenFileCommandArguments: 32,
   tokenFileArgumentCharacters: 1_000,
 
-  /** For all tokens of a host together, because the size of a heartbeat is limited. */
+  /** The usage samples for all tokens of a host together, because the size of a heartbeat is limited. */
   useSamplesPerHeartbeat: 16,
-  /** Token headers in one request, and so the secrets of an agent that sends no proofs. */
+  /**
+   * How many token headers one request may have. This also limits the secrets of an agent that sends values rather than
+   * proofs.
+   */
   presentedTokens: 16,
-  /** For each request of a probe. */
+  /** The timeout for each request of a probe, which tests which versions a service accepts. */
   probeTimeoutMs: 5_000,
   /** The delay before retrying a failed probe. */
   probeAgainMs: 5_000,
@@ -109,7 +144,7 @@ const table = {
   scanMs: 600_000, // 10 min
   /** The pause after a long search, even if the hub requests another one. */
   scanPauseMs: 10_000,
-  /** While the old version is observed, every host that has the token is searched again after this time. */
+  /** During the observe phase, every host that has the token is searched again after this time. */
   scanAgainMs: 21_600_000, // 6 h
   /** Larger files are skipped and counted. */
   scanFileBytes: 67_108_864, // 64 MiB
@@ -117,19 +152,22 @@ const table = {
   readersPerCopy: 16,
   /** A larger file is not searched for hashes. */
   hashedFileBytes: 1_048_576, // 1 MiB
-  /** For one search, at cost 10 or less. Each further step of the cost counts double. */
+  /**
+   * How many bcrypt comparisons one search makes at cost 10 or less. Each higher cost level doubles what a comparison
+   * counts for.
+   */
   bcryptComparisons: 100,
-  /** How many skipped places a host lists. The rest are only counted. */
+  /** How many skipped locations a host lists. The rest are only counted. */
   skippedPerHost: 16,
-  /** Gaps that an agent reports for one token file, service or scan. */
+  /** How many gaps in its coverage an agent reports for one token file, service or scan. */
   gapsPerSource: 8,
-  /** Paths and encodings that the report of a scan names. */
+  /** How many paths and encodings the report of a scan lists. */
   coveredPerScan: 32,
-  /** Longer paths are shortened in the middle. */
+  /** The length of a reported location. Longer paths are shortened in the middle. */
   placeCharacters: 300,
   /** How many warnings an issuer reports. */
   issuerWarnings: 8,
-  /** The length of each. */
+  /** The length of each issuer warning. */
   issuerWarningCharacters: 600,
   portsPerProcess: 8,
 
@@ -155,17 +193,17 @@ const table = {
   // JSON
   jsonMaxDepth: 16,
 
-  // Deliveries
+  // Deliveries: the encrypted messages in which the hub sends secrets to a host
   envelopeMaxBytes: 65_536, // 64 KiB
   acceptedVersions: 2,
   refusedVersions: 4,
-  /** Retired versions of one secret that agents recognize in a store. */
+  /** How many retired versions of one secret agents recognize in a store. */
   retiredTokens: 100,
-  /** Leaked versions of one secret whose fingerprints the hub keeps. */
+  /** For how many leaked versions of one secret the hub keeps fingerprints. */
   fingerprintsPerSecret: 8,
-  /** Fingerprints of leaked versions that one search of a host looks for. */
+  /** How many fingerprints of leaked versions one search of a host looks for. */
   fingerprintsPerHost: 64,
-  /** Secrets whose stores one heartbeat asks about. */
+  /** For how many secrets one heartbeat can ask about stores. */
   storeQuestions: 8,
   purposesPerMaster: 32,
   ssoKeysPerMaster: 4,
@@ -175,31 +213,40 @@ const table = {
   challengeMs: 60_000,
   /** By default, the hub asks for a new host key at this age, or up to a day earlier. */
   hostKeyLifetimeMs: 7_776_000_000, // 90 d
-  /** By default, a host erases its former keys when the pinned one has this age. */
+  /** By default, a host erases its former keys when its pinned key reaches this age. */
   hostKeyOverlapMs: 5_184_000_000, // 60 d
   /** How long an operator's approval of a recovery is valid. */
   recoveryApprovalMs: 3_600_000, // 1 h
+  /** How long the hub reuses an unchanged encrypted or signed message before it creates a new one. */
   resealMs: 60_000,
 
-  // Pins
+  // Pins: the hub's records of hosts' public keys
   pendingPinsPerHost: 4,
   observedKeysPerHost: 4,
+  /** By default, a host counts as exposed to trust on first use until the hub has known its key for this long. */
   firstUseMinAgeMs: 86_400_000, // 1 d
+  /** The longest period for which an operator can enable trust on first use. */
   firstUseMaxMs: 2_592_000_000, // 30 d
   formerIncarnationMs: 86_400_000, // 1 d
 
+  /** The shortest time between two alerts about the same cloned host or pool. */
   cloneAlertMs: 600_000, // 10 min
 
   // Rotation
   gracePeriodMs: 604_800_000, // 7 d
+  /** How many sources that still use the old version the hub keeps. */
   oldUseSources: 100,
   /** The minimum number of callers of a shared token that the hub tracks during a rotation. */
   callersPerSecret: 1_000,
-  /** How many callers of a shared token `secret show` lists, and how often a replica writes their last uses. */
+  /** How many callers of a shared token `secret show` lists. */
   recentCallers: 100,
   rotationStepMs: 500,
-  /** Up to this fleet size, each proof runs the rotation job at once. The job visits every host. */
+  /**
+   * Up to this fleet size, each new piece of evidence runs the rotation job immediately. The job visits every host,
+   * which is too costly for that in a larger fleet.
+   */
   nudgingHosts: 500,
+  /** The longest time for which a rotation waits for its canary, the host that switches first. */
   canaryMs: 60_000,
   jobSilentMs: 60_000,
   jobRetryFirstMs: 500,
@@ -207,74 +254,88 @@ const table = {
   /** This many consecutive job failures are all logged; after that, one in `jobFailuresPerLog`. */
   jobFailuresLogged: 4,
   jobFailuresPerLog: 12,
-  /** A wall clock further than this ahead of the stored time plus elapsed time is unconfirmed. */
+  /**
+   * If the hub's wall clock is further than this ahead of the stored time plus the elapsed time, it counts as
+   * unconfirmed.
+   */
   clockJumpMs: 300_000, // 5 min
-  /** The wall clock and elapsed time can differ by this much between two readings without a jump. */
+  /** The wall clock and the elapsed time can differ by this much between two readings without counting as a jump. */
   clockNoiseMs: 100,
-  /** Fewer hosts cannot confirm the wall clock of the hub. */
+  /** How many hosts are needed to confirm the hub's wall clock. */
   confirmingHosts: 3,
-  /** A host whose clock is further from the hub's is unsynchronized. Below `certificateBackdateMs`. */
+  /**
+   * A host whose clock differs from the hub's by more than this is unsynchronized. Less than `certificateBackdateMs`.
+   */
   unsynchronizedMs: 240_000, // 4 min
 
   // Liveness
   heartbeatMs: 10_000,
   heartbeatMinMs: 100,
   heartbeatMaxMs: 60_000,
+  /** A host counts as online ("fresh") for at least this long after a heartbeat. */
   freshMinMs: 30_000,
-  /** A host is fresh for this many heartbeat intervals. */
+  /** A host counts as online for this many heartbeat intervals, if that is longer than `freshMinMs`. */
   freshIntervals: 3,
   /** The hub varies each interval by up to this fraction. */
   heartbeatJitterShare: 0.1,
   /** How often the hub measures the utilization of its event loop. */
   loadSampleMs: 1_000,
-  /** Above this utilization the hub is busy. Below half of it, the hub could take twice the heartbeats. */
+  /** Above this utilization the hub is busy. Below half of it, the hub could handle twice the heartbeats. */
   busyUtilization: 0.85,
   /** How many earlier instances of an agent the hub remembers for each host. */
   supersededInstances: 8,
-  /** How long cached data may accept requests after the database became unreadable. */
+  /** How long the hub may accept requests based on cached data after the database became unreadable. */
   cachedAcceptanceMs: 30_000,
   storePollMs: 5_000,
   /** How often a replica loads what other replicas have written. */
   replicaSyncMs: 500,
   replicaRenewMs: 3_000,
-  /** A replica that has not renewed its row for this long is silent, and loses the job lease. */
+  /**
+   * A replica that has not renewed its database row for this long counts as silent, and loses the lease to run jobs.
+   */
   replicaCurrentMs: 10_000,
-  /** Above `cachedAcceptanceMs` plus `replicaRenewMs`, so a replica without a database has stopped accepting requests. */
+  /**
+   * After this long, a silent replica counts as gone. It exceeds `cachedAcceptanceMs` plus `replicaRenewMs`, so a
+   * replica without a database has stopped accepting requests by then.
+   */
   replicaGoneMs: 35_000,
   /** How long PostgreSQL may take to connect, to answer, or to finish an earlier query. */
   databaseAnswerMs: 10_000,
   /** Rows in one SQL statement that reads or writes the whole registry. */
   storeBatchRows: 500,
-  /** Certificate requests that share a transaction. Other requests wait while these are signed. */
+  /** How many certificate requests share a transaction. Other requests wait while these are signed. */
   requestsPerTransaction: 64,
   /** Hosts in one page of a list. */
   hostsPerPage: 500,
   /** With at least this many hosts, whole-registry responses are cached for `sharedReadMs`. */
   sharedReadHosts: 1_000,
   sharedReadMs: 1_000,
-  /** A replica stores that heartbeats have stopped this long before the host is stale. */
+  /** A replica records that a host's heartbeats have stopped this long before the host counts as offline. */
   witnessHandoverMs: 7_000,
 
   // Inventory and events
   inventoryBytes: 4_096,
   ceilingsPerHost: 64,
   eventStreamsPerOperator: 16,
-  /** Simultaneous reads with a query, which can bypass the shared responses. */
+  /** How many reads with a query one operator may run at once. Such reads can bypass the cached responses. */
   searchesPerOperator: 16,
 
   // Data for the dashboard
   /** In a large fleet, filters and totals may be this old. */
   fleetSurveyKeptMs: 10_000,
-  /** A change stream names all topics this often. */
+  /** A change stream reports all topics at least this often. */
   changeRepeatMs: 10_000,
-  /** After this time, the history keeps one sample for each `HISTORY_OLD_STEP_MS`. */
+  /** For data older than this, the history keeps only one sample for each `HISTORY_OLD_STEP_MS`. */
   historyDetailMs: 3_600_000,
 
-  // Leases
+  // Leases: a host's right to run work for a control plane
   leaseTimeoutMs: 300_000,
   /** A lease lasts at least this many heartbeat intervals. */
   leaseIntervals: 3,
-  /** A host uses this share of the timeout. The rest allows for clock drift, and for programs to stop. */
+  /**
+   * A host treats its lease as valid for this share of the timeout. The rest allows for clock drift, and for programs
+   * to stop.
+   */
   hostLeaseShare: 0.9,
 
   // Backoff of an agent
@@ -285,19 +346,25 @@ const table = {
   /** The longest wait of an agent before its first heartbeat. It spreads the heartbeats of a restarted fleet. */
   firstHeartbeatSpreadMs: 1_000,
   connectTimeoutMs: 5_000,
-  /** Covers the whole response. After a timeout, the next heartbeat still arrives within `freshMinMs`. */
+  /**
+   * The timeout for the hub's whole response. After a timeout, the next heartbeat still arrives within `freshMinMs`.
+   */
   answerTimeoutMs: 10_000,
   hubAddresses: 16,
   hubAddressCharacters: 300,
   /** All addresses together must fit into a join token. */
   hubAddressListCharacters: 2_000,
-  /** The current key, and room for a new one beside three that may be pinned. */
+  /** How many keys an agent keeps: the current one, a new one, and three that the hub may have pinned. */
   hostKeysPerHost: 5,
-  /** In an agent's state, with the master key and dropped secrets. Has room to replace all `namedSecrets` at once. */
+  /**
+   * How many secrets an agent's state can contain, including the master key and dropped secrets. It has room to replace
+   * all `namedSecrets` at once.
+   */
   secretsPerHost: 2_048,
   deliveriesPerAnswer: 64,
   statementsPerAnswer: 16,
   refusalsPerHeartbeat: 16,
+  /** How many used join tokens an agent remembers. */
   redeemedTokensKept: 64,
   /** After this many refusals of the version that an agent should send, it tries the other accepted one. */
   refusedBearersBeforeOther: 2,
@@ -310,7 +377,10 @@ const table = {
   // HTTP
   headerBytes: 16_384, // 16 KiB
   heartbeatBodyBytes: 65_536, // 64 KiB
-  /** From a host with its own credential. Above `heartbeatBodyBytes`, `heartbeatBytesPerSecond` applies. */
+  /**
+   * The size of a heartbeat from a host that authenticates with its own credential. Above `heartbeatBodyBytes`,
+   * `heartbeatBytesPerSecond` applies.
+   */
   largeHeartbeatBytes: 4_194_304, // 4 MiB
   joinBodyBytes: 32_768, // 32 KiB
   operatorBodyBytes: 1_048_576, // 1 MiB
@@ -323,7 +393,7 @@ const table = {
   metricsConnections: 100,
   /** Half of the total: all hosts may come through one load balancer, but an attacker must not take all connections. */
   connectionsPerNetwork: 10_000,
-  /** Connections that one host, or all callers with a shared token, can keep when connections run out. */
+  /** How many connections one host, or all callers with a shared token together, can keep when connections run out. */
   connectionsPerHost: 2_500,
   operatorConnections: 1_000,
   operatorConnectionsPerNetwork: 250,
@@ -332,17 +402,22 @@ const table = {
   socketSilentMs: 90_000,
 
   // Rates
-  /** For one running agent. It sends one every ten seconds, and one after it has applied a delivery. */
+  /**
+   * The rate for one running agent. It normally sends one heartbeat every ten seconds, and one after it has applied a
+   * delivery.
+   */
   heartbeatsPerSecond: 20,
   heartbeatsBurst: 60,
-  /** For the large heartbeats of one host. Less than small heartbeats can carry at `heartbeatsPerSecond`. */
+  /**
+   * The rate for the large heartbeats of one host. It is less than small heartbeats can carry at `heartbeatsPerSecond`.
+   */
   heartbeatBytesPerSecond: 1_048_576, // 1 MiB
   /** How many agent instances per host get separate rate limits. Also the burst for new instances. */
   heartbeatInstancesPerHost: 16,
   newInstanceEveryMs: 10_000,
-  /** How long a host keeps its slot after its last heartbeat: three of the longest intervals. */
+  /** How long a host keeps its slot in the rate limiter after its last heartbeat: three of the longest intervals. */
   heardKeptMs: 180_000,
-  /** Unregistered hosts that send heartbeats with a shared token. One network can have half of the slots. */
+  /** How many unregistered hosts may send heartbeats with a shared token. One network can use half of these slots. */
   unlistedHosts: 20_000,
   joinsPerSecond: 200,
   joinsBurst: 2_000,
@@ -350,45 +425,51 @@ const table = {
   joinsPerNetworkBurst: 1_000,
   joinsPerHostPerSecond: 1,
   joinsPerHostBurst: 20,
-  /** How long a join, or a write of a heartbeat, may wait for earlier ones. Below `answerTimeoutMs`. */
+  /** How long a join, or the database write for a heartbeat, may wait for earlier ones. Less than `answerTimeoutMs`. */
   queueWaitMs: 5_000,
-  /** For one claimed host from one network. High enough that a few unauthenticated requests a second do not use it up. */
+  /**
+   * The rate of challenges for one claimed host from one network. It is high enough that a few unauthenticated requests
+   * a second do not use it up.
+   */
   challengesPerHostPerSecond: 20,
   challengesPerHostBurst: 60,
   publicPerSecond: 1_000,
   publicBurst: 5_000,
   publicPerNetworkPerSecond: 200,
   publicPerNetworkBurst: 2_000,
-  /** Networks and claimed host ids whose rates the hub remembers. */
+  /** For how many networks and claimed host ids the hub tracks request rates. */
   rateLimitedKeys: 10_000,
 
   // Certificates
-  /** Two roots and an intermediate must fit into one statement. */
+  /** Chosen so that two roots and an intermediate fit into one signed statement from the hub. */
   authorityChainMaxBytes: 6_144,
   rootLifetimeMs: 315_360_000_000, // 10 y
   intermediateLifetimeMs: 31_536_000_000, // 1 y
-  /** A new intermediate must outlast its own rotation. */
+  /** A new intermediate must be valid at least this long, so that it outlasts the rotation that introduces it. */
   intermediateMinLifetimeMs: 604_800_000, // 7 d
-  /** How long before their expiry the hub asks for a replacement. */
+  /** How long before a root or intermediate expires the hub asks for a replacement. */
   rootNoticeMs: 63_072_000_000, // 2 y
   intermediateNoticeMs: 7_776_000_000, // 90 d
   /** An authority rotation does not wait for a host without certificates that was silent for this long. */
   asleepAfterMs: 86_400_000, // 1 d
   serverCertificateLifetimeMs: 31_536_000_000, // 1 y
-  /** Shorter if the issuer expires earlier. */
+  /** The default lifetime. It is shorter if the issuing certificate expires earlier. */
   hostCertificateLifetimeMs: 86_400_000, // 1 d
   /** The hub issues no certificate with a shorter lifetime, because the host would have to renew it at once. */
   hostCertificateMinLifetimeMs: 3_600_000, // 1 h
   hostCertificateMaxLifetimeMs: 604_800_000, // 7 d
   certificateRequestMaxBytes: 4_096,
-  /** The rate of certificates for one host, which normally needs two a day. */
+  /** One host can obtain a certificate this often, beyond `certificatesBurst`. It normally needs two a day. */
   certificateEveryMs: 60_000,
   certificatesBurst: 10,
   certificateMaxBytes: 16_384, // 16 KiB
   certificateChain: 5,
   trustBundleRoots: 32,
   certificateBackdateMs: 300_000, // 5 min
-  /** For a host whose clock is behind. If it is further behind, the hub issues no certificate. */
+  /**
+   * How far the hub backdates a certificate for a host whose clock is behind. If the clock is further behind, the hub
+   * issues none.
+   */
   certificateBackdateMaxMs: 3_600_000, // 1 h
   certificateNames: 64,
   /** X.520 ub-common-name. */
@@ -397,23 +478,25 @@ const table = {
 
   // Dashboard
   signInLinkMs: 600_000, // 10 min
-  /** Activity does not extend a session. */
+  /** The lifetime of a dashboard session. Activity does not extend it. */
   sessionMs: 28_800_000, // 8 h
-  /** For one name. */
+  /** The rate of sign-in links for one user name. */
   signInLinksPerSecond: 1,
   signInLinksBurst: 100,
   signInBodyBytes: 1_024,
-  /** How long a person may take to sign in at the OpenID provider. */
+  /** How long a user may take to sign in at the OpenID provider. */
   oidcAttemptMs: 600_000, // 10 min
-  /** For one name, and for all requests without a session. One network can have half. */
+  /** The request rate for one user name, and for all requests without a session together. One network can use half. */
   dashboardPerSecond: 200,
   dashboardBurst: 2_000,
   dashboardConnections: 500,
-  /** Limits each signed-in person, so that one person cannot use all connections. */
+  /** The limit for each signed-in user, so that one user cannot occupy all connections. */
   dashboardConnectionsPerName: 50,
 
   // Command line
-  /** Longer than the 30 s that an eviction may wait for replicas. */
+  /**
+   * The timeout for a command's request to the hub. It is longer than the 30 s that an eviction may wait for replicas.
+   */
   operatorCallMs: 60_000,
   /** Enough for ten thousand hosts with all columns. */
   operatorAnswerMaxBytes: 67_108_864, // 64 MiB
@@ -424,10 +507,13 @@ const table = {
   watchIntervalMs: 1_000,
 
   // Files
-  /** Fits `namedSecrets` with all versions at their longest. */
+  /** Large enough for `namedSecrets` secrets with all versions at their longest. */
   stateFileMaxBytes: 67_108_864, // 64 MiB
   secretFileMaxBytes: 65_536, // 64 KiB
-  /** The hub's trust record needs about 60 bytes for each host that was ever banned or has rejoined. */
+  /**
+   * The trust record is a file outside the database that keeps a restore from undoing evictions. It needs about 60
+   * bytes for each host that was ever banned or has rejoined.
+   */
   trustRecordBytes: 67_108_864, // 64 MiB
   /** The trust record keeps this many rotated host keys, because every trust change rewrites the whole record. */
   recordedPins: 5_000,
@@ -438,11 +524,14 @@ const table = {
   // Doctor
   hubDiskFreeBytes: 268_435_456, // 256 MiB
   agentDiskFreeBytes: 16_777_216, // 16 MiB
-  /** Allows for the whole seconds of the Date header, and for the time that the response takes. */
+  /**
+   * The clock difference that `rollcall doctor` tolerates. It allows for the whole seconds of the Date header, and for
+   * the time that the response takes.
+   */
   clockSkewMs: 60_000,
 
   // Audit checkpoints
-  /** An agent raises the alarm after this time without a proof. */
+  /** An agent raises an alert after this time without a proof that the audit log has only grown. */
   auditProofOverdueMs: 900_000,
   auditProofHashes: 64,
   auditNoteCharacters: 4_096,
@@ -451,7 +540,7 @@ const table = {
   auditHiddenMs: 3_600_000, // 1 h
 
   // Backups
-  /** The shortest time between two checkpoints. */
+  /** The shortest time between two checkpoints, which are the hub's automatic copies of its database. */
   checkpointMs: 1_000,
   checkpointAuditRecords: 10_000,
 
@@ -460,10 +549,11 @@ const table = {
   releaseManifestBytes: 4_096,
   /** One piece must arrive within `answerTimeoutMs`, so a host needs about 150 kbit/s. */
   releasePieceBytes: 131_072, // 128 KiB
-  /** For each host. */
+  /** The download rate for each host. */
   releasePiecesPerSecond: 20,
 } as const;
 
+/** All limits, including the former keys that earlier releases exported. */
 export const limits: typeof table & typeof auditListLimits & OldLimits = withOldLimits({
   ...table,
   ...auditListLimits,

@@ -1,5 +1,9 @@
-/** The keys that `limits` had in earlier releases. */
+/**
+ * Keeps the keys that the public `limits` table had in earlier releases, so that code written against those releases
+ * still works. Rollcall itself uses only the current keys, in `../limits.ts`.
+ */
 
+/** Maps each former key to its current name. */
 const renamed = {
   enrolmentTokenDefaultMs: 'joinTokenDefaultMs',
   enrolmentTokenMaxMs: 'joinTokenMaxMs',
@@ -44,7 +48,7 @@ const renamed = {
   hostCertificateMinLifeMs: 'hostCertificateMinLifetimeMs',
 } as const;
 
-/** Nothing reads these keys. They keep their released values. */
+/** Keys that Rollcall no longer reads. They keep their released values, and changing one has no effect. */
 const retired = {
   changesReadOneByOne: 64,
   livenessFlushRows: 500,
@@ -156,6 +160,9 @@ const retired = {
 
 export type OldLimits = Readonly<Record<keyof typeof renamed | keyof typeof retired, number>>;
 
+/**
+ * Returns a copy of the table that also has the retired keys, and each former key with the value of its current name.
+ */
 export function withOldLimits<Table extends Readonly<Record<(typeof renamed)[keyof typeof renamed], number>>>(
   table: Table,
 ): Table & OldLimits {

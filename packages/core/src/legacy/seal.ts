@@ -1,4 +1,8 @@
-/** What `@rollcall/core/seal` exported and accepted in releases e74c039 and 0.1.0, whose host keys were X25519. */
+/**
+ * Keeps the functions and argument forms that `@rollcall/core/seal` had in releases e74c039 and 0.1.0, by adapting them
+ * to the current code in `../seal/`. That code encrypts "deliveries", the messages in which the hub sends secrets to a
+ * host. A "wrap key" is the former name of a host key, which in those releases was always X25519.
+ */
 import type { JsonValue } from '../json.ts';
 import { revealAs, type SecretBytes } from '../keys/secret-bytes.ts';
 import type { Random } from '../ports.ts';
@@ -17,30 +21,37 @@ type PrivateKey = Uint8Array | SecretBytes<'host-private-key'> | SecretBytes<'wr
 
 export type WrapSuite = 'x25519';
 
-/** Key pairs were plain objects. */
+/** A host key pair in its former shape, a plain object. */
 export interface WrapKeyPair {
   readonly public: HostPublicKey;
   readonly private: Exclude<PrivateKey, Uint8Array>;
 }
 
+/** Generates an X25519 host key pair. */
 export function generateWrapKey(random: Random): WrapKeyPair {
   return restoreWrapKey(generateHostKey(random, 'x25519').private);
 }
 
+/** Rebuilds an X25519 key pair from its private key. */
 export function restoreWrapKey(privateKey: PrivateKey): WrapKeyPair {
   const pair = toPair('x25519', privateKey);
   return { public: pair.public, private: pair.private };
 }
 
-/** Stored keys of 0.1.0 are X25519. Pass the suite to restore a key that `generateHostKey` returns today. */
+/**
+ * Rebuilds a host key pair from its private key. The default suite is X25519, as for keys stored by 0.1.0. Pass the
+ * suite to restore a key that the current `generateHostKey` returned.
+ */
 export function restoreHostKey(privateKey: PrivateKey, suite: HostKeySuite = 'x25519'): HostKeyPair {
   return toPair(suite, privateKey);
 }
 
+/** Rebuilds the hub's root key from its seed. */
 export function restoreHubRoot(seed: Uint8Array | SecretBytes<'hub-root'>): HubRoot {
   return new HubRoot(seed);
 }
 
+/** Rebuilds the hub's signing key from its seed and its record. */
 export function restoreHubKey(seed: Uint8Array | SecretBytes<'hub-key'>, record: JsonValue): HubKey {
   return new HubKey(seed, record);
 }
@@ -61,7 +72,7 @@ export function openBase(
   input: hpke.OpenBaseInput | (Omit<hpke.OpenBaseInput, 'hostKey'> & { readonly privateKey: PrivateKey }),
 ): Uint8Array {
   if (!('privateKey' in input)) return hpke.openBase(input);
-  // Private keys of both suites have 32 bytes, so only the message shows the suite.
+  // Private keys of both suites have 32 bytes, so the suite can be determined only from the message.
   const suite = input.enc.length === kems['x-wing'].encBytes ? 'x-wing' : 'x25519';
   return hpke.openBase({ ...input, hostKey: toPair(suite, input.privateKey) });
 }
@@ -69,6 +80,10 @@ export function openBase(
 export const encodeAssignment: Old<typeof encode> & typeof encode = withBothNames(encode, 'present');
 export const isDrop: Old<typeof isEmpty> & typeof isEmpty = withBothNames(isEmpty, 'present');
 
+/**
+ * Encrypts an assignment (the versions of a secret that a host should use) for a host. Accepts its former or current
+ * field names.
+ */
 export function sealDelivery(
   input: Omit<SealDeliveryInput, 'assignment'> & { readonly assignment: Assignment | Old<Assignment> },
 ): ReturnType<typeof seal> {
@@ -80,6 +95,10 @@ type HostKeys = { readonly hostKeys: readonly (HostKeyPair | WrapKeyPair)[] };
 type WrapKeys = { readonly wrapKeys: readonly WrapKeyPair[] };
 type Recipient = Omit<DeliveryContext, 'hostKeys'>;
 
+/**
+ * Verifies and decrypts a delivery. With `wrapKeys`, the context and the result use the former field names. With
+ * `hostKeys`, they use the current ones.
+ */
 export function openDelivery(json: JsonValue, context: Old<Recipient> & WrapKeys): Old<OpenedDelivery>;
 export function openDelivery(json: JsonValue, context: Recipient & HostKeys): OpenedDelivery;
 export function openDelivery(json: JsonValue, context: (Old<Recipient> & WrapKeys) | (Recipient & HostKeys)): unknown {
@@ -88,6 +107,7 @@ export function openDelivery(json: JsonValue, context: (Old<Recipient> & WrapKey
   return toOld(open(json, { ...fromOld<Recipient>(context), hostKeys }));
 }
 
+/** Answers the hub's challenge for a host key, and accepts the keys as `hostKeys` or as `wrapKeys`. */
 export function answerChallenge(
   json: JsonValue,
   context: Omit<Parameters<typeof answer>[1], 'hostKeys'> & (HostKeys | WrapKeys),

@@ -1,4 +1,8 @@
-/** What `@rollcall/core/verify` had in release e74c039. New services use `@rollcall/client/middleware`, which reports usage. */
+/**
+ * The exports that `@rollcall/core/verify` had in release e74c039, kept for compatibility. They are "guards" with which
+ * a Node service checks the shared token in each request, for `node:http`, Fastify and Fetch-style servers. New
+ * services should use `@rollcall/client/middleware`, which also reports which versions their callers send.
+ */
 import { utf8 } from '../bytes.ts';
 import { isRollcallError } from '../errors.ts';
 import {
@@ -10,11 +14,14 @@ import {
 } from '../verify/token.ts';
 
 export interface CountingVerifier extends TokenVerifier {
-  /** How many tokens of each role this verifier has accepted. */
+  /** Returns how many tokens of each role this verifier has accepted. */
   hits(): Readonly<Record<TokenRole, number>>;
 }
 
-/** Throws `weak_secret` or `malformed_token` for a value that must never be accepted, such as an empty one. */
+/**
+ * Creates a verifier for the token set that also counts accepted tokens. Throws `weak_secret` or `malformed_token` if
+ * the set has a value that must never be accepted, such as an empty one.
+ */
 export function createTokenVerifier(set: TokenSet): CountingVerifier {
   const verifier = create(set);
   const hits = { current: 0, next: 0, retiring: 0 };
@@ -35,7 +42,7 @@ export interface GuardOptions {
   readonly open?: readonly string[];
 }
 
-/** A guard stores its result on the request. Open paths have none. */
+/** A request on which a guard has stored the verified token. Requests for open paths have none. */
 export interface Guarded {
   rollcall?: VerifiedToken | undefined;
 }
@@ -66,7 +73,11 @@ export interface NodeResponse {
 
 export type NodeMiddleware = (request: NodeRequest, response: NodeResponse, next: () => void) => void;
 
-/** For `node:http`, Connect and Express. WebSocket upgrades bypass middleware, so check those separately. */
+/**
+ * Returns middleware for `node:http`, Connect and Express. It sets `request.rollcall` and continues if the token is
+ * valid, continues without it for an open path, and otherwise responds with `tokenRefusal`. WebSocket upgrades bypass
+ * middleware, so check those separately.
+ */
 export function nodeMiddleware(verifier: TokenVerifier, options: GuardOptions = {}): NodeMiddleware {
   const guard = createGuard(verifier, options);
   const { status, contentType, body } = tokenRefusal;
@@ -101,7 +112,10 @@ export interface FastifyGuardedInstance {
 
 export type FastifyGuardPlugin = (instance: FastifyGuardedInstance, options: unknown, done: () => void) => void;
 
-/** Guards the Fastify instance that registers it, with all its children, before any body is read. */
+/**
+ * Returns a plugin that checks the token for the Fastify instance that registers it and all its children, before any
+ * body is read. It sets `request.rollcall`, or responds with `tokenRefusal`.
+ */
 export function fastifyPlugin(verifier: TokenVerifier, options: GuardOptions = {}): FastifyGuardPlugin {
   const guard = createGuard(verifier, options);
   const plugin: FastifyGuardPlugin = (instance, _options, done) => {
@@ -133,7 +147,10 @@ export type GuardedHandler<More extends readonly unknown[]> = (
   ...more: More
 ) => Response | Promise<Response>;
 
-/** For servers that turn a `Request` into a `Response`. */
+/**
+ * Wraps a handler that turns a `Request` into a `Response`. The handler receives the verified token, or `undefined` for
+ * an open path. A request without a valid token is answered with `tokenRefusal` instead.
+ */
 export function fetchGuard<More extends readonly unknown[]>(
   verifier: TokenVerifier,
   handler: GuardedHandler<More>,
@@ -148,9 +165,13 @@ export function fetchGuard<More extends readonly unknown[]>(
   };
 }
 
-/** Returns `undefined` if all targets are open paths. `rawHeaders` alternates names and values. */
+/**
+ * Returns the verified token, `refused`, or `undefined` if all targets are open paths. `rawHeaders` alternates names
+ * and values.
+ */
 type Guard = (targets: readonly string[], rawHeaders: readonly string[]) => VerifiedToken | 'refused' | undefined;
 
+/** Creates the check that all guards share. Throws a `TypeError` for an invalid header name or open path. */
 function createGuard(verifier: TokenVerifier, options: GuardOptions): Guard {
   const header = (options.header ?? 'x-node-token').toLowerCase();
   if (!/^[!#$%&'*+.^_`|~0-9a-z-]+$/.test(header)) throw new TypeError('token guard: invalid header name');
@@ -162,7 +183,7 @@ function createGuard(verifier: TokenVerifier, options: GuardOptions): Guard {
       (_, at) => at % 2 === 1 && rawHeaders[at - 1]?.toLowerCase() === header,
     );
     try {
-      // A proxy and the service may disagree on which of two headers counts, so neither does.
+      // A request with two token headers is refused, because a proxy and the service may disagree on which one counts.
       return verifier.verify(second === undefined ? value : '');
     } catch (error) {
       if (isRollcallError(error, 'unauthenticated')) return 'refused';

@@ -1,12 +1,16 @@
-/** Tracks the current agent process of a host. `instance` and `seq` tell restarts, replays and clones apart. */
+/**
+ * Lets the hub tell restarts, replayed heartbeats and cloned machines apart. An "instance" is one run of a host's
+ * agent, identified by a random id. Each heartbeat carries that id and `seq`, a counter that increases with every
+ * heartbeat. The hub remembers the current instance of each host, and those that it "superseded" (replaced).
+ */
 
 import { limits } from '../limits.ts';
 
-/** An earlier instance that sends this many heartbeats while a newer one is active is a clone. */
+/** A superseded instance counts as a clone once it has sent this many heartbeats while a newer one is active. */
 const CLONE_RETURNS = 2;
 
 export interface AgentInstance {
-  /** Random, new at each start of the agent. */
+  /** A random id, which the agent generates each time it starts. */
   readonly instance: string;
   /** The highest `seq` that the hub received from it. */
   seq: number;
@@ -17,16 +21,16 @@ export interface SupersededInstance extends AgentInstance {
   readonly returns: number;
 }
 
-/** What the hub remembers for each host. Limited by `limits.supersededInstances`. */
+/** What the hub remembers for each host. */
 export interface InstanceState {
   readonly current: AgentInstance | null;
-  /** Newest first. */
+  /** The replaced instances, newest first, up to `limits.supersededInstances`. */
   readonly superseded: readonly SupersededInstance[];
 }
 
 export const noInstances: InstanceState = { current: null, superseded: [] };
 
-/** Every heartbeat is answered as usual, but only those with `moves` update the registry. */
+/** The evaluation of one heartbeat. The hub responds to every heartbeat as usual, whatever its kind. */
 export interface InstanceNote {
   readonly kind:
     | 'new' // a new instance; it replaces the current one
@@ -35,13 +39,18 @@ export interface InstanceNote {
     | 'superseded' // one heartbeat of a replaced instance, which may be a late packet
     | 'clone' // repeated heartbeats of a replaced instance: two machines share an identity
     | 'returned'; // a replaced instance is back, and the current one is offline
+  /** Whether the heartbeat may update the hub's record of the host. */
   readonly moves: boolean;
   /** For `clone`: the two active instances. */
   readonly evidence: { readonly current: string; readonly other: string } | null;
+  /** The state to store for the next heartbeat. */
   readonly state: InstanceState;
 }
 
-/** Evaluates one authenticated heartbeat. `currentIsFresh`: whether the current instance was seen recently. */
+/**
+ * Classifies one authenticated heartbeat, and returns the next state without changing `state`. `currentIsFresh` says
+ * whether the current instance has sent a heartbeat recently.
+ */
 export function noteInstance(
   state: InstanceState,
   instance: string,
@@ -61,7 +70,10 @@ export function noteInstance(
   return recordSuperseded(state, current, { instance, seq, returns: former.returns + 1 });
 }
 
-/** The newest instance stays the current one, so that the registry does not alternate between two machines. */
+/**
+ * Records a heartbeat from a superseded instance. The newest instance stays the current one, so that the host's record
+ * does not alternate between two machines.
+ */
 function recordSuperseded(state: InstanceState, current: AgentInstance, former: SupersededInstance): InstanceNote {
   const superseded = state.superseded.map((other) => (other.instance === former.instance ? former : other));
   const isClone = former.returns >= CLONE_RETURNS;
@@ -85,8 +97,9 @@ function recordReplay(state: InstanceState): InstanceNote {
 }
 
 /**
- * Whether `own` is known to come from a later heartbeat than what another replica has `stored`. If the order is unknown,
- * the stored state wins on every replica, and the next heartbeat corrects it.
+ * Returns whether this hub replica's `own` state is known to come from a later heartbeat than the state that another
+ * replica has `stored`. Returns `false` if the order is unknown, so that the stored state wins on every replica, and
+ * the next heartbeat corrects it.
  */
 export function isAhead(own: InstanceState, stored: InstanceState): boolean {
   if (own.current === null) return false;
@@ -95,7 +108,8 @@ export function isAhead(own: InstanceState, stored: InstanceState): boolean {
   const knownHere = findReplaced(own, stored.current);
   const knownThere = findReplaced(stored, own.current);
   if (knownHere === undefined) return false;
-  // After a return, each instance has replaced the other. The later state knows the last heartbeat of both.
+  // After a `returned` heartbeat, each instance has superseded the other. The later state is the one that knows the
+  // last heartbeat of both.
   return knownThere === undefined || (knownHere.seq >= stored.current.seq && own.current.seq > knownThere.seq);
 }
 

@@ -1,6 +1,9 @@
 /**
- * Recognizes and renews the bcrypt, apr1 and SHA-256 hashes of a secret. The hub chooses the values, and could pass off guesses of a
- * password as versions. So only long values count, the passwords of system accounts are never tested, and salted hashes have a budget.
+ * Finds and replaces the bcrypt, apr1 and SHA-256 hashes of a secret in a "managed file", which is one of the user's
+ * own files that the agent keeps up to date, such as an htpasswd file.
+ * The hub chooses the values, so a compromised hub could disguise guesses of a password as versions of a secret.
+ * Therefore only long values are tested, the passwords of system accounts never are, and the number of comparisons with
+ * salted hashes is limited.
  */
 import { hash } from 'node:crypto';
 import { limits } from '../limits.ts';
@@ -13,64 +16,92 @@ import type { Value } from './value.ts';
 
 export type HashKind = 'bcrypt' | 'apr1' | 'sha256';
 
-/** `salt` is the start of a hash, such as `$2a$10$` with 22 characters. It should remember its results. */
+/**
+ * Computes a bcrypt hash. `salt` is the start of a hash, such as `$2a$10$` followed by 22 characters. The function
+ * should cache its results.
+ */
 export type Bcrypt = (value: string, salt: string) => string;
 
 export interface HashSearch {
   readonly bcrypt: Bcrypt;
-  /** The salted hashes with these names are tested first. */
+  /** The names of the settings whose salted hashes are tested first. */
   readonly names: readonly string[];
-  /** Whether those with other names are tested at all. */
+  /** Whether salted hashes in other settings are tested at all. */
   readonly isOpen: boolean;
 }
 
 export interface FoundHash extends Span {
   readonly kind: HashKind;
-  /** The hash itself, if only the record of the file knows it. */
+  /**
+   * The value that was hashed. If the hash was recognized from the agent's record of the file, this is the hash itself.
+   */
   readonly value: Value;
 }
 
-/** bcrypt repeats a password with a NUL after it, so a long value with NULs could stand for a short password. */
+/**
+ * Only visible ASCII is hashed. bcrypt repeats a password with a NUL after it, so a long value with NULs could be
+ * equivalent to a short password.
+ */
 const VISIBLE = /^[!-~]+$/;
 export const BCRYPT_MAX_BYTES = 72;
 const SALT_CHARACTERS = 22;
 const CHECKSUM_CHARACTERS = 31;
 const APR1_CHARACTERS = 22;
-/** Compose doubles each `$`, and shells escape it. In a shadow file, the fields of password aging follow. */
+/**
+ * Matches a hash, also where Compose doubles each `$` or a shell escapes it. It does not match a hash that is followed
+ * by the password aging fields of a shadow file.
+ */
 export const BCRYPT: RegExp = /\$2[aby][$\\]?\$(0[4-9]|[12]\d)[$\\]?\$[./A-Za-z\d]{53}(?!:\d*:\d*:)/g;
 export const APR1: RegExp = /\$apr1[$\\]?\$([./A-Za-z\d]{1,8})[$\\]?\$[./A-Za-z\d]{22}(?![./A-Za-z\d]|:\d*:\d*:)/g;
 export const SHA256: RegExp = /(?<![A-Za-z\d])(?:[\da-f]{64}|[\dA-F]{64})(?![A-Za-z\d])/g;
 const SYSTEM_PASSWORDS = /\/(?:g?shadow|opasswd)\b[^/]*$/;
-/** No other name has parentheses, so the place of a hash never gets the value itself. */
+/** No other setting name contains parentheses, so the secret itself is never written to the location of a hash. */
 const NAME_SUFFIX = ' (hash)';
 
+/** Returns the name under which a setting that contains a hash is recorded. */
 export function nameOfHash(name: string): string {
   return name + NAME_SUFFIX;
 }
 
+/** Returns whether the name came from `nameOfHash`. */
 export function namesHash(name: string): boolean {
   return name.endsWith(NAME_SUFFIX);
 }
 
+/** Returns whether the path is a file with the password hashes of system accounts, such as /etc/shadow. */
 export function hasSystemPasswords(path: string): boolean {
   return SYSTEM_PASSWORDS.test(path);
 }
 
-/** The hash of a key may be another key, which no list would keep. */
+/**
+ * Returns whether the secret is or may be a key. Its hashes must then be left alone, because the hash of a key may
+ * itself be another key, whose old value no list of keys would keep.
+ */
 export function mayBeKey({ isKey, mayEncrypt }: Pick<Assignment, 'isKey' | 'mayEncrypt'>): boolean {
   return isKey === true || mayEncrypt === true;
 }
 
-/** The server of a login must have its hash, and the issuer changes that. */
+/**
+ * Returns whether to look for hashes of this value. It must be long and in visible ASCII, and must not be a login. A
+ * login's hash belongs to its server, where the issuer changes it.
+ */
 export function isHashable({ secret, rest }: Value): boolean {
   return rest === undefined && secret.length >= limits.importedTokenMinCharacters && VISIBLE.test(secret);
 }
 
-/** How the record of a file remembers a hash. The label keeps any release from taking it for a value. */
+/**
+ * Returns the entry with which the agent's record of a file remembers a hash. The `hash ` label in its digest keeps any
+ * release from mistaking the entry for a value of the secret.
+ */
 export function earlierOfHash(spelled: string): Earlier {
   return { bytes: spelled.length, digest: digestOf(`hash ${spelled}`), user: '', isHash: true };
 }
 
+/**
+ * Returns, in order of position, the hashes in the text that match one of `values`, or that the file's record lists in
+ * `earlier`. A comparison with a salted hash is skipped if it would exceed `limits.bcryptComparisons`, so a hash can be
+ * missed.
+ */
 export function findHashes(
   text: string,
   values: readonly Value[],
@@ -105,19 +136,24 @@ export function findHashes(
     .sort((a, b) => a.from - b.from);
 }
 
+/** Returns the algorithm of a hash that one of the patterns above has matched. */
 export function kindOfHash(spelled: string): HashKind {
   return spelled.startsWith('$apr1') ? 'apr1' : spelled.startsWith('$') ? 'bcrypt' : 'sha256';
 }
 
-/** How much of the budget one comparison takes. Each further cost of bcrypt doubles the work. */
+/**
+ * Returns how much of the budget one comparison uses: 0 for SHA-256, and 1 for apr1 or for bcrypt up to cost 10. Each
+ * higher bcrypt cost doubles it.
+ */
 export function priceOfHash(spelled: string): number {
   if (kindOfHash(spelled) !== 'bcrypt') return Number(kindOfHash(spelled) === 'apr1');
   return Math.max(1, 2 ** (Number(/\d\d/.exec(spelled)?.[0]) - 10));
 }
 
 /**
- * A hash of `secret` in the spelling of this one. A salted one keeps its prefix, cost and salt. So each pass, also after a restart
- * or a rollback, gives a version the same bytes, and no state is needed for that.
+ * Returns the hash of `secret` in the same form as the existing hash `spelled`. A salted hash keeps its prefix, cost
+ * and salt. A version therefore always gets the same bytes, even after a restart or a rollback, without any stored
+ * state.
  */
 export function renewHash(spelled: string, secret: string, bcrypt: Bcrypt): string {
   if (!spelled.startsWith('$')) {

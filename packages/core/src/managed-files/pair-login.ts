@@ -1,4 +1,9 @@
-/** Finds the user of a login among the files of a Compose project, where it does not stand beside the password. */
+/**
+ * Finds the user name that belongs to a database password in a Docker Compose project, where the two can be in
+ * different files. A rotation temporarily moves a program to a second login, so the agent must change the user and the
+ * password together. `rollcall service connect` uses the result to record those settings. A "copy" is one occurrence of
+ * the user or the password in a file.
+ */
 import { type Copy, findCopies } from './copies.ts';
 import { namesNoDatabase } from './find-harm.ts';
 import { decodeOuter } from './layers.ts';
@@ -10,20 +15,20 @@ type Variables = ReadonlyMap<string, string>;
 export interface ProjectFile {
   readonly path: string;
   readonly content: Uint8Array;
-  /** The path under which the service sees it, if any. */
+  /** The path at which the service's container sees the file, if it is mounted. */
   readonly seenAs?: string | undefined;
 }
 
-/** What Compose makes of those files. */
+/** A project's files, and the settings that Compose resolves from them. */
 export interface Project {
   readonly files: readonly ProjectFile[];
-  /** Those of the service. They show which user belongs to the password. */
+  /** The variables of the service that is being connected. They show which user belongs to the password. */
   readonly variables: Variables;
   /** The settings of each other service, with the sources of its mounted secrets. */
   readonly others: ReadonlyMap<string, Variables>;
 }
 
-/** The names of the copies in one file that change together with a copy in another. */
+/** The names of the user and password copies in one file that must change together with a copy in another file. */
 export interface Pairing {
   readonly users: readonly string[];
   readonly passwords: readonly string[];
@@ -34,39 +39,44 @@ interface ReadFile extends ProjectFile {
   readonly copies: readonly Copy[];
 }
 
-/** The image of PostgreSQL reads it only at its first start, and needs no user with it. */
+/** The PostgreSQL image reads this variable only at its first start, and needs no user with it. */
 const OF_SERVER = 'POSTGRES_PASSWORD';
 const REFERENCE = /\$\{?(\w+)/g;
 
-/** By path. Empty unless each variable with the password has a user, and each of those users has a place that serves only this login. */
+/**
+ * Returns, by file path, the copies that make up the login. `values` are the login's versions.
+ * Returns an empty map unless every variable with the password has a user, and every such user is set in a location
+ * that serves only this login. It is also empty if the login specifies no database where one is needed, because
+ * PostgreSQL would then take the changed user name as the database.
+ */
 export function pairLogin({ files, variables, others }: Project, values: readonly Value[]): Map<string, Pairing> {
   const read = files.map((file): ReadFile => {
     const copies = findCopies(file.content, { values, isUserPlace: () => true }).filter((one) => !one.isComment);
     return { ...file, copies, text: decodeOuter(file.content) };
   });
-  const bare = read.filter(({ text }) => values.some(({ secret }) => secret === text.trim()));
-  const opened = bare.filter(({ seenAs }) => [...variables.values()].some((text) => text === seenAs));
+  const passwordFiles = read.filter(({ text }) => values.some(({ secret }) => secret === text.trim()));
+  const opened = passwordFiles.filter(({ seenAs }) => [...variables.values()].some((text) => text === seenAs));
   const uses = copiesIn(withContents(variables, opened), values).filter((one) => one.user ?? one.setting !== OF_SERVER);
   const userSources = uses.map(({ userSetting: name }) =>
     name === undefined ? [] : [name, ...listReferences(read, name).filter((one) => /user|login/i.test(one))],
   );
   const all = read.flatMap(({ copies }) => copies);
-  const hasPlace = (names: readonly string[]): boolean =>
+  const hasUserLocation = (names: readonly string[]): boolean =>
     all.some((copy) => isAmong(names, copy.isUser ? copy.setting : copy.userSetting));
   const isUsable = (use: Copy): boolean => !namesNoDatabase(use.layer.text, use, use.value);
-  if (uses.length === 0 || !userSources.every(hasPlace) || !uses.every(isUsable)) return new Map();
+  if (uses.length === 0 || !userSources.every(hasUserLocation) || !uses.every(isUsable)) return new Map();
 
-  // Another service can have a user of the same name with another password.
+  // Another service can have a user of the same name with a different password, and that user must not change.
   const named = all.filter(({ isUser, setting }) => isUser && isAmong(userSources.flat(), setting));
-  const strangers = [...others].filter(
+  const servicesWithOtherPassword = [...others].filter(
     ([, own]) =>
       copiesIn(own, values).length === 0 &&
-      !bare.some(({ path }) => [...own.values()].includes(path)) &&
+      !passwordFiles.some(({ path }) => [...own.values()].includes(path)) &&
       uses.some(({ userSetting = '', value }) => hasUser(own.get(userSetting) ?? '', value)),
   );
   const isOf = (service: string, { name }: Copy): boolean => name.startsWith(`services.${service}.`);
-  if (strangers.some(([service]) => !named.some((copy) => isOf(service, copy)))) return new Map();
-  const users = named.filter((copy) => !strangers.some(([service]) => isOf(service, copy)));
+  if (servicesWithOtherPassword.some(([service]) => !named.some((copy) => isOf(service, copy)))) return new Map();
+  const users = named.filter((copy) => !servicesWithOtherPassword.some(([service]) => isOf(service, copy)));
 
   const passwordSources = [OF_SERVER, ...uses.flatMap(({ setting }) => [setting, ...listReferences(read, setting)])];
   const pairings = read.map((file): [string, Pairing] => {
@@ -96,7 +106,7 @@ function withContents(variables: Variables, files: readonly ReadFile[]): Variabl
   );
 }
 
-/** The variables that the value of this setting names. */
+/** Returns the variables that the value of this setting refers to, as in `$NAME` or `${NAME}`. */
 function listReferences(files: readonly ReadFile[], setting: string): string[] {
   return files.flatMap(({ text }) =>
     [...text.matchAll(REFERENCE)].flatMap(({ 1: name = '', index }) =>
@@ -105,7 +115,10 @@ function listReferences(files: readonly ReadFile[], setting: string): string[] {
   );
 }
 
-/** In a mapping on one line, a setting also has the name of that mapping. */
+/**
+ * Returns whether the setting is one of `names`. In a one-line mapping, a setting's name is prefixed with that of the
+ * mapping.
+ */
 function isAmong(names: readonly string[], setting = ''): boolean {
   return names.some((name) => setting === name || setting.endsWith(` ${name}`));
 }
