@@ -20,7 +20,10 @@ export interface InputStream {
   readonly isTerminal: boolean;
   /** Reads to the end. Throws `EFBIG` if the input exceeds `maxBytes`. */
   read(maxBytes: number): Promise<Uint8Array>;
-  /** Writes the question to standard error, and reads one line from the terminal. Throws `not_confirmed` at Ctrl-C or Ctrl-D. */
+  /**
+   * Writes the question to standard error, and reads one line from the terminal. Throws `not_confirmed` at Ctrl-C or
+   * Ctrl-D.
+   */
   ask(question: string, options?: { readonly isHidden: boolean }): Promise<string>;
 }
 

@@ -83,7 +83,10 @@ export interface Verb {
   readonly details?: string;
   readonly examples: readonly string[];
   readonly options: readonly VerbOptions[];
-  /** For a command with many flags: the headings of its help and reference, each with its flags, in the order to show. */
+  /**
+   * For a command with many flags: the headings of its help and reference, each with its flags, in the order to show
+   * them.
+   */
   readonly groups?: Readonly<Record<string, readonly string[]>> | undefined;
   readonly run: (context: Context, args: readonly string[], options: unknown) => Promise<Result>;
 }

@@ -102,7 +102,9 @@ async function readByFormat(path: string, text: string, plain: FileVariables): P
   };
 }
 
-/** Returns the reading of a line such as `NAME=value` that both a shell and the parser of the file's format can read. */
+/**
+ * Chooses the reading of a line such as `NAME=value`, which both a shell and the parser of the file's format can read.
+ */
 function reconcile(asShell: EnvVariable, parsed: EnvVariable | undefined, format: ConfigFormat): EnvVariable {
   if (parsed === undefined || asShell.value === null || format === 'yaml') return asShell;
   if (parsed.value === asShell.value) return { ...asShell, note: asShell.note ?? parsed.note };

@@ -115,7 +115,9 @@ export function formatScan(answer: ScanAnswer, view: View): string[] {
   ];
 }
 
-/** Returns the callers on hosts where nothing is connected, unless the search has found a copy there that explains them. */
+/**
+ * Returns the callers on hosts where nothing is connected, unless the search has found a copy there that explains them.
+ */
 function listMissedCallers(answer: ScanAnswer): NonNullable<ScanAnswer['unconnectedCallers']> {
   const withCopies = answer.hosts.filter(({ copies }) => copies.some((copy) => isOpen(copy, answer)));
   return (answer.unconnectedCallers ?? []).filter((caller) => !withCopies.some(({ host }) => host === caller.host));

@@ -66,7 +66,10 @@ export async function pauseProgram(context: Context, setup: AgentSetup, given: s
   return { ...describe(program), changed: added.length > 0, isAgentRunning };
 }
 
-/** Resumes the program, and whatever was paused with it. Throws `pause_unknown` if the name is neither connected nor paused. */
+/**
+ * Resumes the program, and whatever was paused with it. Throws `pause_unknown` if the name is neither connected nor
+ * paused.
+ */
 export async function resumeProgram(context: Context, setup: AgentSetup, given: string): Promise<PauseChange> {
   const name = await resolveName(context, setup, given);
   const configured = configuredOf(setup);

@@ -33,9 +33,9 @@ export interface Program {
 const NO_RELOAD = /^(?:\/usr)?\/bin\/true$/;
 
 /**
- * Returns the program that `name` identifies, or `undefined` if nothing is connected under that name. A file must be named
- * by its real path. The result includes everything that shares a file or a reload with the program, because the agent
- * could not update the one without touching the other.
+ * Returns the program that `name` identifies, or `undefined` if nothing is connected under that name. A file must be
+ * given by its real path. The result includes everything that shares a file or a reload with the program, because the
+ * agent could not update one without affecting the other.
  */
 export function findProgram(name: string, configured: Configured): Program | undefined {
   const start = findStart(name, configured);

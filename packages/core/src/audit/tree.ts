@@ -82,7 +82,9 @@ export class GrowingTree implements TreeHead {
   }
 }
 
-/** Splits the leaves after `start` up to `end` into perfect subtrees, largest first. The range must be a node of a tree. */
+/**
+ * Splits the leaves after `start` up to `end` into perfect subtrees, largest first. The range must be a node of a tree.
+ */
 export function subtreesOf(start: number, end: number): Subtree[] {
   if (start === end) return [];
   const level = levelAtMost(end - start);
