@@ -93,10 +93,10 @@ describe('the container of a server', () => {
   });
 });
 
-describe('the names of callers', () => {
+describe('the service names of callers', () => {
   const web = containerOf('shop/web', { address: '172.18.0.3' });
 
-  it('outlast a container only briefly', () => {
+  it('are remembered for two more calls after a container has exited', () => {
     const memory = { passes: [], clients: [] };
     const seen = [[web], [], [], []].map((running) => nameCallers(memory, running)('172.18.0.3'));
     expect(seen).toEqual(['compose:shop/web', 'compose:shop/web', 'compose:shop/web', '172.18.0.3']);

@@ -1,4 +1,8 @@
-/** Opens outbound connections: through the proxy in `HTTPS_PROXY`, or directly if there is none or it fails. */
+/**
+ * Opens outbound TLS connections, either through the proxy in `HTTPS_PROXY` or directly. If a proxy applies to the
+ * target, it is tried first. A direct attempt starts as soon as the proxied attempt fails, or after 2 seconds without a
+ * result, and the first connection to complete is used. This file also supplies the CAs that such connections trust.
+ */
 import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
 import { connect, isIP, type Socket } from 'node:net';
@@ -20,13 +24,16 @@ import {
 } from '../proxy-choice.ts';
 import { recordProxyFallback } from './proxy-fallback.ts';
 
-/** If the proxy has not answered after this time, a direct attempt starts beside it. */
+/** If the proxied attempt has not completed after this time, a direct attempt starts in parallel. */
 const PROXY_HEAD_START_MS = 2_000;
 
-/** A failure on the way to the server. It never contains credentials, or text from the peer. */
+/**
+ * A failure at a proxy or load balancer between this host and the server. The message never contains credentials or
+ * text that the peer sent.
+ */
 export class HopError extends Error {
   readonly hop: 'proxy' | 'load_balancer';
-  /** `HOST:PORT` of the hop. */
+  /** The `HOST:PORT` of the proxy or load balancer. */
   readonly address: string;
   /** A system error such as `ECONNREFUSED`, a status such as `HTTP_407`, or `INVALID_URL`. */
   readonly code: string;
@@ -39,17 +46,20 @@ export class HopError extends Error {
   }
 }
 
-/** One way to reach a server. */
+/** One route to a server: either direct or through the proxy. */
 export interface Path {
-  /** `HOST:PORT`. Absent if the path is direct. */
+  /** The proxy's `HOST:PORT`. Absent if the path is direct. */
   readonly proxy?: string;
-  /** Aborted when the caller gives up, or another path has won. */
+  /** Aborted when the caller cancels, or when another path has connected first. */
   readonly signal: AbortSignal;
   /** Opens a new connection, and completes the TLS handshake. */
   connect(tls: ConnectionOptions): Promise<TLSSocket>;
 }
 
-/** Connects with TLS, on a path for which `verify` does not throw. `signal` has no effect once the connection is open. */
+/**
+ * Returns a TLS connection to `target`, choosing the path as `dial` does. If `verify` throws for a connection, that
+ * connection is closed and its path counts as failed. `signal` has no effect once the connection is open.
+ */
 export function dialTls(
   target: Endpoint,
   tls: ConnectionOptions,
@@ -69,9 +79,12 @@ export function dialTls(
 }
 
 /**
- * Returns the first connection that `establish` completes. Many machines set `HTTPS_PROXY` for the internet and do not
- * list their internal servers in `NO_PROXY`, so a failing proxy must not cut off a server that is directly reachable.
- * `ROLLCALL_PROXY_ONLY` turns that off.
+ * Calls `establish` for the proxied path, the direct path or both, and returns the first connection that completes. If
+ * both fail, throws the error of the proxied path, unless the proxy itself failed and the direct path got as far as a
+ * TCP connection. A direct connection that wins over a configured proxy is recorded with `recordProxyFallback`.
+ *
+ * The direct fallback exists because many machines set `HTTPS_PROXY` for the internet and do not list their internal
+ * servers in `NO_PROXY`. `ROLLCALL_PROXY_ONLY` disables the fallback.
  */
 export async function dial(
   target: Endpoint,
@@ -97,18 +110,20 @@ export async function dial(
       ? Promise.reject(new HopError('proxy', address, 'INVALID_URL'))
       : attempt(proxiedPath(target, proxy, racing));
   if (isProxyOnly(environment)) return proxied;
-  const turn = Promise.withResolvers<void>();
-  const timer = setTimeout(turn.resolve, PROXY_HEAD_START_MS);
+  const directStart = Promise.withResolvers<void>();
+  const timer = setTimeout(directStart.resolve, PROXY_HEAD_START_MS);
   proxied.catch((error: unknown) => {
     cause = (error as NodeJS.ErrnoException).code ?? 'unknown';
-    turn.resolve();
+    directStart.resolve();
   });
   let isDirectlyReachable = false;
-  const direct = turn.promise.then(() => attempt(directPath(target, racing, () => (isDirectlyReachable = true))));
+  const direct = directStart.promise.then(() =>
+    attempt(directPath(target, racing, () => (isDirectlyReachable = true))),
+  );
   try {
     return await Promise.any([proxied, direct]);
   } catch (error) {
-    // Report the path that got further.
+    // Report the error of the path that got closer to the server.
     const [ofProxied, ofDirect] = (error as AggregateError).errors;
     throw ofProxied instanceof HopError && ofProxied.hop === 'proxy' && isDirectlyReachable ? ofDirect : ofProxied;
   } finally {
@@ -136,21 +151,28 @@ function proxiedPath(target: Endpoint, proxy: HttpProxy, signal: AbortSignal): P
   };
 }
 
+/** Starts a TLS connection without waiting for the handshake. Sends the host as SNI unless it is an IP address. */
 export function startTls({ host, port }: Endpoint, tls: ConnectionOptions): TLSSocket {
   return connectTls({ ...(isIP(host) === 0 ? { servername: host } : {}), ...withSystemRoots(tls), host, port });
 }
 
-/** For a database, which no proxy carries. A host that starts with `/` is a Unix socket. */
+/**
+ * Starts a connection that never uses a proxy, as for a database. It uses TLS if `tls` is given. A host that starts
+ * with `/` is the path of a Unix socket, for which `tls` is ignored.
+ */
 export function connectDirectly({ host, port }: Endpoint, tls: ConnectionOptions | undefined): Socket {
   if (host.startsWith('/')) return connect(host);
   return tls === undefined ? connect({ host, port }) : startTls({ host, port }, tls);
 }
 
-/** Waits for the handshake, and destroys the socket if it fails. */
+/**
+ * Waits for the TLS handshake and returns the socket. On failure, destroys the socket and throws: `ETIMEDOUT` if
+ * `signal` aborted, `ECONNRESET` if the peer closed the connection, and otherwise the socket's error.
+ */
 export async function secured(socket: TLSSocket, signal: AbortSignal): Promise<TLSSocket> {
   const closed = () =>
     socket.emit('error', Object.assign(new Error('closed during the TLS handshake'), { code: 'ECONNRESET' }));
-  // An error that arrives before the caller has added its listener must not end the process.
+  // An error that arrives before the caller has added its listener must not crash the process.
   socket.on('error', () => undefined).once('close', closed);
   try {
     await once(socket, 'secureConnect', { signal });
@@ -163,6 +185,7 @@ export async function secured(socket: TLSSocket, signal: AbortSignal): Promise<T
   }
 }
 
+/** Sends `CONNECT` to the proxy, and returns the socket of the tunnel to `target`. Throws `HopError` on failure. */
 async function askProxy(proxy: HttpProxy, target: Endpoint, signal: AbortSignal): Promise<Socket> {
   const socket = proxy.isTls ? startTls(proxy, {}) : connect(proxy.port, proxy.host);
   socket.setNoDelay().on('error', () => undefined);
@@ -176,7 +199,7 @@ async function askProxy(proxy: HttpProxy, target: Endpoint, signal: AbortSignal)
     if (statusCode >= 200 && statusCode < 300) return socket;
     code = `HTTP_${statusCode}`;
   } catch (error) {
-    // A proxy that has accepted the connection is usually waiting for the server.
+    // If the proxy has accepted the connection, a timeout usually means that it is still waiting for the server.
     const timeout = socket.connecting ? 'ETIMEDOUT' : 'CONNECT_TIMEOUT';
     code = signal.aborted ? timeout : ((error as NodeJS.ErrnoException).code ?? 'unknown');
   }
@@ -184,15 +207,15 @@ async function askProxy(proxy: HttpProxy, target: Endpoint, signal: AbortSignal)
   throw new HopError('proxy', formatEndpoint(proxy), code);
 }
 
-/** Node ignores these if it also gets a `secureContext`. */
+/** The TLS options that Node ignores if a `secureContext` is also given. */
 const CONTEXT_OPTIONS = ['cert', 'pfx', 'crl', 'ciphers', 'ecdhCurve', 'minVersion', 'maxVersion'] as const;
 
 let loaded: { readonly defaults: readonly string[]; readonly ca: string[] } | undefined;
 const contexts = new WeakMap<string[], SecureContext>();
 
 /**
- * The CAs for outside servers: Node's own, those of `NODE_EXTRA_CA_CERTS`, and the machine's trust store. They take several
- * megabytes, so the first connection that needs them loads them.
+ * Returns the CAs that are trusted for third-party servers: Node's own, those in `NODE_EXTRA_CA_CERTS`, and the
+ * machine's trust store. They occupy several megabytes, so they are loaded on first use and then cached.
  */
 export function systemRoots(): string[] {
   // Node returns the same array until a program calls `setDefaultCACertificates`.
@@ -202,7 +225,10 @@ export function systemRoots(): string[] {
   return loaded.ca;
 }
 
-/** Leaves a connection alone if it has its own CA, or if the caller verifies the peer, as between hub and hosts. */
+/**
+ * Returns TLS options that trust `systemRoots()`. Returns `tls` unchanged if it specifies its own CA or context, or if
+ * the caller verifies the peer itself (`rejectUnauthorized: false`), as between the hub and hosts.
+ */
 export function withSystemRoots(tls: ConnectionOptions): ConnectionOptions {
   if (tls.ca || tls.secureContext || tls.rejectUnauthorized === false) return tls;
   const ca = systemRoots();

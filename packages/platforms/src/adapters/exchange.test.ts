@@ -31,11 +31,11 @@ it.each([
   [`${head(4)}bo`, true, 'ECONNRESET'],
   ['', true, 'ECONNRESET'],
   ['HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: other\r\n\r\n', false, 'HPE_INVALID_STATUS'],
-])('ends, and closes the connection, after %j', async (text, ends, expected) => {
+])('finishes and closes the connection when the peer sends %j', async (text, ends, expected) => {
   expect(await ask(text, ends)).toBe(expected);
 });
 
-it('gives up a body that does not arrive when the signal aborts', async () => {
+it('stops waiting for an incomplete body when the signal aborts', async () => {
   const deadline = new AbortController();
   const read: Exchange<string>['read'] = async (response) => {
     deadline.abort(new Error('too late'));

@@ -1,4 +1,7 @@
-/** Finds the cluster and the credentials: from `KUBECONFIG`, the pod's service account, or `~/.kube/config`. */
+/**
+ * Finds the address of the Kubernetes cluster and the credentials for it. It uses the first source that applies: the
+ * files in `KUBECONFIG`, the pod's service account if `KUBERNETES_SERVICE_HOST` is set, or `~/.kube/config`.
+ */
 
 import { createReadStream } from 'node:fs';
 import { access } from 'node:fs/promises';
@@ -16,7 +19,7 @@ export interface ClusterAccess {
   readonly tls: Readonly<Partial<Record<'ca' | 'cert' | 'key' | 'servername', string>>>;
 }
 
-/** A part of a kubeconfig, and the directory that its paths are relative to. */
+/** A kubeconfig or one entry in it, with the directory that its paths are relative to. */
 interface Section {
   readonly fields: Readonly<Record<string, unknown>>;
   readonly directory: string;
@@ -25,14 +28,20 @@ interface Section {
 type RunPlugin = (plugin: Plugin) => Promise<Credential>;
 
 const SERVICE_ACCOUNT = '/var/run/secrets/kubernetes.io/serviceaccount';
-/** Enough for 700 clusters with their certificates. */
+/** The largest file that is read. It is enough for 700 clusters with their certificates. */
 const FILE_BYTES = 4_194_304; // 4 MiB
-/** The parser's memory grows with the number of tokens. A cluster with its user and context has about 200. */
+/** Limits the parser's memory, which grows with the tokens. A cluster with its user and context has about 200. */
 const YAML_TOKENS = 300_000;
 const YAML_DEPTH = 100;
 const EXTRACT = 'save one context with `kubectl config view --minify --flatten`';
 const EXEC_EXTENSION = 'client.authentication.k8s.io/exec';
 
+/**
+ * Returns the API server's URL, with the token and TLS settings for it. `run` executes the kubeconfig's credential
+ * plugin (`exec`), if it has one, and its errors are passed on. Throws a `misconfigured` `PlatformError` if there is no
+ * cluster, if a file is unreadable or invalid, or if the kubeconfig uses plain HTTP, `insecure-skip-tls-verify`, or an
+ * unsupported way to authenticate.
+ */
 export async function findCluster(
   environment: Environment,
   run: RunPlugin = (plugin) => runPlugin(plugin, environment),
@@ -47,7 +56,10 @@ export async function findCluster(
   };
 }
 
-/** As in kubectl, missing files are skipped, and the first file that defines a name wins. */
+/**
+ * Merges the files and resolves the current context. As in kubectl, missing files are skipped, and the first file that
+ * defines a name takes precedence.
+ */
 async function readKubeconfig(paths: readonly string[], run: RunPlugin): Promise<ClusterAccess> {
   const files: Section[] = [];
   for (const path of paths) if ((await access(path).catch(codeOf)) !== 'ENOENT') files.push(await readYaml(path));
@@ -72,7 +84,7 @@ async function readKubeconfig(paths: readonly string[], run: RunPlugin): Promise
 }
 
 async function credentialOf(user: Section, cluster: Section, run: RunPlugin): Promise<Credential> {
-  // Ignoring one of these would act as another user than kubectl does.
+  // If one of these fields were ignored, Rollcall would act as a different user than kubectl does.
   const unsupported = ['as', 'auth-provider', 'username'].find((name) => user.fields[name]);
   if (unsupported)
     throw misconfigured(
@@ -90,7 +102,10 @@ async function credentialOf(user: Section, cluster: Section, run: RunPlugin): Pr
   };
 }
 
-/** Only for a plugin that asks, because a CA can be too large for an environment variable. */
+/**
+ * Returns the cluster details for a plugin with `provideClusterInfo`. Other plugins do not receive them, because a CA
+ * can be too large for an environment variable.
+ */
 async function detailsOf(cluster: Section): Promise<object> {
   const ca = await pemOf(cluster, 'certificate-authority');
   return {
@@ -101,6 +116,7 @@ async function detailsOf(cluster: Section): Promise<object> {
   };
 }
 
+/** Returns the entry called `name` in a list such as `clusters`, for the `kind` `cluster`. */
 function findNamed({ fields }: Section, kind: string, name: string | undefined): Section['fields'] | undefined {
   const list = fields[`${kind}s`];
   return Array.isArray(list) ? list.find((item) => item?.name === name)?.[kind] : undefined;
@@ -119,15 +135,17 @@ function textOf({ fields }: Section, name: string): string | undefined {
   return typeof value === 'string' && value !== '' ? value : undefined;
 }
 
+/** Returns the content of the file whose path is in the field `name`, or `undefined` if the field is not set. */
 async function fileOf(section: Section, name: string): Promise<string | undefined> {
   const path = textOf(section, name);
   return path && readText(resolve(section.directory, path));
 }
 
+/** Returns PEM text from the base64 field `NAME-data` or, if that is not set, from the file in the field `NAME`. */
 async function pemOf(section: Section, name: string): Promise<string | undefined> {
   const data = textOf(section, `${name}-data`);
   if (data === undefined) return fileOf(section, name);
-  // Node skips what it cannot decode, and without a CA, the connection would trust the machine's.
+  // Node silently skips invalid base64. With an empty CA, the connection would then trust the machine's CAs.
   if (!/^[\w+/-]{2,}=*$/.test(data.replaceAll(/\s/g, '')))
     throw misconfigured(`${name}-data in the kubeconfig is not base64`);
   return Buffer.from(data, 'base64').toString();
@@ -137,13 +155,13 @@ async function readYaml(path: string): Promise<Section> {
   const text = await readFile(path, EXTRACT);
   if (isTooComplex(text)) throw misconfigured(`${path} has too many entries: ${EXTRACT}`);
   try {
-    // The check for repeated keys takes quadratic time.
+    // `uniqueKeys` is off because the check for repeated keys takes quadratic time.
     return {
       fields: parse(text, { logLevel: 'error', uniqueKeys: false, prettyErrors: false }) ?? {},
       directory: dirname(path),
     };
   } catch (error) {
-    // The parser's message quotes the file.
+    // Report only the line number, because the parser's message can quote secrets from the file.
     const where = error instanceof YAMLError ? ` in line ${text.slice(0, error.pos[0]).split('\n').length}` : '';
     throw misconfigured(`${path} is not valid YAML${where}`);
   }

@@ -30,7 +30,7 @@ function serve() {
   return { server, view, names };
 }
 
-it('shares a list, but not one that began before the question', async () => {
+it('shares a list request between callers, unless it started before the call', async () => {
   const { server, names } = serve();
   const gate = Promise.withResolvers<void>();
   const impatient = new AbortController();
@@ -53,7 +53,7 @@ it('does not answer from an earlier list after a failure', async () => {
   for (const maxAgeMs of [0, Infinity]) await expect(names(maxAgeMs)).rejects.toThrow('Forbidden');
 });
 
-it('shares a watch, and announces what has changed between two', async () => {
+it('shares a watch, and reports the changes that happened between two watches', async () => {
   const { server, view } = serve();
   const ended = new AbortController();
   onTestFinished(() => ended.abort());

@@ -1,6 +1,8 @@
 /**
- * The objects of one namespace, shared by everything in the process. A watch can fall behind unnoticed, so it only
- * announces changes. Evidence comes from lists, whose age is known.
+ * A view of the Kubernetes objects in one namespace, shared by everything in the process so that callers do not each
+ * send their own requests. It offers two ways to read:
+ * - `follow` reports changes from a watch. A watch can fall behind unnoticed, so it serves only as a notification.
+ * - `list` returns the result of a list request, whose age is known. Decisions about a rotation rely on lists.
  */
 import { addAbortListener } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -13,8 +15,9 @@ import { connectKubernetes, pathOf } from './kubernetes.ts';
 type Client = ReturnType<typeof connectKubernetes>;
 type Named = { readonly metadata: Metadata };
 
+/** The type of object for each resource that a view can read. */
 export interface ViewedObjects {
-  /** Without Helm's releases, which are large. */
+  /** Excludes the Secrets in which Helm stores its releases, because they are large. */
   readonly secrets: Secret;
   readonly pods: Pod;
   readonly deployments: Workload;
@@ -30,23 +33,29 @@ type Viewed = keyof ViewedObjects;
 export interface ObjectChange<T> {
   readonly object: T;
   readonly isDeleted: boolean;
-  /** A watch has just reported the change. If false, a later list has revealed it. */
+  /** True if a watch has just reported the change. False if it comes from a list, so that its time is unknown. */
   readonly isLive: boolean;
 }
 
 export interface NamespaceView {
   readonly cluster: Client;
-  /** The clock by which lists age. */
+  /** Reads the monotonic clock by which the age of lists is measured, in milliseconds. */
   monotonic(): number;
-  /** From a list that began at most `maxAgeMs` ago. Rejects with a `PlatformError` if that list has failed. */
+  /**
+   * Returns the objects from a list request that started at most `maxAgeMs` ago. With the default of 0, the request
+   * starts after this call. Throws a `PlatformError` if that request failed or `signal` aborts.
+   */
   list<R extends Viewed>(resource: R, signal: AbortSignal, maxAgeMs?: number): Promise<readonly ViewedObjects[R][]>;
-  /** Announces every existing object and then every change, until `signal` aborts. `onChange` must not throw. */
+  /**
+   * Calls `onChange` for every existing object and then for every change, until `signal` aborts. `onChange` must not
+   * throw.
+   */
   follow<R extends Viewed>(
     resource: R,
     onChange: (change: ObjectChange<ViewedObjects[R]>) => void,
     signal: AbortSignal,
   ): void;
-  /** Whether `follow` has an open watch. */
+  /** Returns whether a watch on the resource is currently open for `follow`. */
   isWatched(resource: Viewed): boolean;
 }
 
@@ -69,10 +78,11 @@ interface Followers {
   isWatched(): boolean;
 }
 
-/** The least time between two lists of one kind, however many callers ask. */
+/** The minimum time between two list requests for one resource, however many callers there are. */
 const LIST_GAP_MS = 500;
+/** The first and the longest pause before a watch is reopened, and the pause after a list was denied. */
 const RETRY_MS = { first: 500, last: 10_000, denied: 30_000 } as const;
-/** The items of a list do not say what they are. */
+/** The `kind` to add to workloads, because the items of a list response do not include that field. */
 const kinds: Partial<Record<Viewed, string>> = {
   deployments: 'Deployment',
   statefulsets: 'StatefulSet',
@@ -81,10 +91,12 @@ const kinds: Partial<Record<Viewed, string>> = {
 
 const views = sharedSessions((environment, namespace) => createView(namespace, connectKubernetes(environment)));
 
+/** Returns the view of `namespace` that all callers with the same environment object share. */
 export function viewOf(namespace: string, environment: Environment): NamespaceView {
   return views(environment, namespace);
 }
 
+/** Creates a view that is not shared. It sends no request until a resource is listed or followed. */
 export function createView(namespace: string, cluster: Client): NamespaceView {
   const shared = new Map<Viewed, Source & Followers>();
   const of = (resource: Viewed): Source & Followers => {
@@ -108,38 +120,50 @@ export function createView(namespace: string, cluster: Client): NamespaceView {
 function sourceOf(cluster: Client, namespace: string, resource: Viewed): Source {
   const path = pathOf(namespace, resource);
   const fieldSelector = resource === 'secrets' ? 'type!=helm.sh/release.v1' : '';
-  // `managedFields` is about half of an object.
-  const kept = (object: Named): Named =>
+  // Drop `managedFields` to save memory: it makes up about half of an object.
+  const normalize = (object: Named): Named =>
     ({ kind: kinds[resource], ...object, metadata: { ...object.metadata, managedFields: undefined } }) as Named;
   return {
     list: shareList(async (signal) => {
       const objects: Named[] = [];
-      const resourceVersion = await cluster.visit<Named>(path, fieldSelector, (one) => objects.push(kept(one)), signal);
+      const resourceVersion = await cluster.visit<Named>(
+        path,
+        fieldSelector,
+        (one) => objects.push(normalize(one)),
+        signal,
+      );
       return { objects, resourceVersion };
     }),
     watch: (resourceVersion, onChange, signal) =>
       cluster.watch<Named>(
         path,
         { fieldSelector, resourceVersion },
-        (one, isDeleted) => onChange(kept(one), isDeleted),
+        (one, isDeleted) => onChange(normalize(one), isDeleted),
         signal,
       ),
   };
 }
 
+/** One list request, which several callers can share. */
 interface Listing {
-  /** Infinite until the request leaves, so that every caller until then shares it. */
+  /** When the request was sent. It is infinite until then, so that every caller who arrives earlier shares it. */
   beganMs: number;
+  /** The number of callers that are waiting for the result. */
   callers: number;
   hasFailed: boolean;
+  /** Cancels the request when the last waiting caller has aborted. */
   readonly unwanted: AbortController;
   readonly result: Promise<Snapshot>;
 }
 
+/**
+ * Wraps `read` so that callers share the latest request if it is recent enough. Requests run one at a time, at least
+ * `LIST_GAP_MS` apart. A failure is shared too, but only for `RETRY_MS.last` from the start of its request.
+ */
 function shareList(read: (signal: AbortSignal) => Promise<Snapshot>): Source['list'] {
   let latest: Listing | undefined;
 
-  const after = (previous: Listing | undefined): Listing => {
+  const queueAfter = (previous: Listing | undefined): Listing => {
     const run = async (): Promise<Snapshot> => {
       await previous?.result.catch(() => undefined);
       const pauseMs = previous === undefined ? 0 : previous.beganMs + LIST_GAP_MS - performance.now();
@@ -162,7 +186,8 @@ function shareList(read: (signal: AbortSignal) => Promise<Snapshot>): Source['li
 
   return async (signal, maxAgeMs) => {
     const oldestMs = performance.now() - (latest?.hasFailed ? Math.min(maxAgeMs, RETRY_MS.last) : maxAgeMs);
-    if (latest === undefined || latest.beganMs <= oldestMs || latest.unwanted.signal.aborted) latest = after(latest);
+    if (latest === undefined || latest.beganMs <= oldestMs || latest.unwanted.signal.aborted)
+      latest = queueAfter(latest);
     const listing = latest;
     const canceled = Promise.withResolvers<never>();
     const listener = addAbortListener(signal, () =>
@@ -179,6 +204,7 @@ function shareList(read: (signal: AbortSignal) => Promise<Snapshot>): Source['li
   };
 }
 
+/** Runs one watch for all followers of a resource. It starts with the first follower, and stops after the last. */
 function shareWatch(source: Source): Followers {
   const followers = new Set<{ readonly onChange: (change: ObjectChange<Named>) => void }>();
   const known = new Map<string, Named>();
@@ -192,7 +218,10 @@ function shareWatch(source: Source): Followers {
     for (const { onChange } of Array.from(followers)) onChange({ object, isDeleted, isLive });
   }
 
-  /** Each watch starts from a new list, so that no change from an outage passes for a live one. */
+  /**
+   * Reports what has changed according to a new list, and then watches until the watch closes. Starting from a list
+   * ensures that a change made during an outage is never reported as live.
+   */
   async function listAndWatch(signal: AbortSignal): Promise<void> {
     const { objects, resourceVersion } = await source.list(signal, 0);
     const present = new Set(objects.map(idOf));
@@ -201,7 +230,7 @@ function shareWatch(source: Source): Followers {
       if (known.get(idOf(object))?.metadata.resourceVersion !== object.metadata.resourceVersion)
         announce(object, false, false);
     watches += 1;
-    // Without the permission to watch, the repeated lists remain.
+    // Ignore a failed watch. Without the permission to watch, followers still learn of changes from the repeated lists.
     await source
       .watch(resourceVersion, (object, isDeleted) => announce(object, isDeleted, true), signal)
       .catch(() => undefined);

@@ -1,4 +1,7 @@
-/** A client for the Kubernetes API. Every method rejects with a `PlatformError`. */
+/**
+ * A small client for the Kubernetes API, which reads, lists, watches, creates and patches objects. It takes the cluster
+ * and credentials from `kubeconfig.ts`. Every request reports its failure as a `PlatformError`.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import { isPlatformError, PlatformError } from '../secret-store.ts';
 import { sharedSessions } from '../shared-sessions.ts';
@@ -17,21 +20,27 @@ import { type ClusterSession, createClusterSession } from './kubernetes-session.
 
 export interface Kubernetes {
   get<T>(path: string, signal: AbortSignal): Promise<T>;
-  /** `apply` also creates the object. */
+  /** Patches the object and returns the result. `apply` is server-side apply, which also creates a missing object. */
   patch<T>(path: string, how: keyof typeof patchTypes, body: object, signal: AbortSignal, manager?: string): Promise<T>;
-  /** Holds one page in memory. */
+  /** Yields all objects at `path`, keeping only one page of them in memory. */
   list<T>(path: string, signal: AbortSignal, labelSelector?: string): AsyncGenerator<T, void>;
-  /** How far the API server's clock is at least ahead of ours; negative if it is behind. */
+  /**
+   * Returns a conservative estimate of how far the API server's clock is ahead of the local clock, from the latest
+   * response. It is negative if the server is behind, and 0 if no difference is certain.
+   */
   clockAheadMs(): number;
-  /** After a call: the cluster's CA if it has its own, because pods of different clusters use the same address. */
+  /**
+   * Returns a text that identifies the cluster, or `undefined` before the first request. It is the cluster's CA if one
+   * is configured, because pods of different clusters use the same server address. Otherwise it is the server's URL.
+   */
   identity?(): string | undefined;
 }
 
 interface Client extends Kubernetes {
   create<T>(path: string, body: object, signal: AbortSignal): Promise<T>;
-  /** Visits every object, and returns the version from which a watch continues. */
+  /** Calls `onObject` for every matching object, and returns the `resourceVersion` from which a watch can continue. */
   visit<T>(path: string, fieldSelector: string, onObject: (object: T) => void, signal: AbortSignal): Promise<string>;
-  /** Resolves when the server ends the watch, after some minutes. */
+  /** Calls `onChange` for each change. Resolves when the server closes the watch, normally after 5 minutes. */
   watch<T>(
     path: string,
     from: { readonly fieldSelector: string; readonly resourceVersion: string },
@@ -45,7 +54,7 @@ interface Page<T> {
   readonly metadata?: { readonly continue?: string; readonly resourceVersion?: string };
 }
 
-/** Names Rollcall in `managedFields`. */
+/** The name under which Rollcall's writes appear in an object's `managedFields`. */
 export const FIELD_MANAGER = 'rollcall';
 
 const groups = {
@@ -68,9 +77,12 @@ export type Resource = keyof typeof groups;
 const patchTypes = { merge: 'application/merge-patch+json', apply: 'application/apply-patch+yaml' } as const;
 const PAGE_ITEMS = 200;
 const WATCH_SECONDS = 300;
-/** Longer than a plugin may take, whose own error says more. */
+/** Longer than the timeout of a credential plugin, so that the plugin's more specific error is reported. */
 const CREDENTIALS_TIMEOUT_MS = PLUGIN_TIMEOUT_MS + 5_000;
-/** Not all of `metadata`, because an annotation may have a copy of the Secret. */
+/**
+ * The request fields that are not secret and may appear in an error. This is not all of `metadata`, because an
+ * annotation can contain a copy of the Secret.
+ */
 const publicFields = ['apiVersion', 'kind', 'metadata.name', 'metadata.namespace', 'metadata.resourceVersion'];
 
 const sessionOf = sharedSessions((environment) =>
@@ -81,12 +93,13 @@ const sessionOf = sharedSessions((environment) =>
   }),
 );
 
+/** Returns the API path of the object `name`, or of the whole collection if `name` is omitted. */
 export function pathOf(namespace: string, resource: Resource, name?: string): string {
   const list = `/${groups[resource]}/namespaces/${encodeURIComponent(namespace)}/${resource}`;
   return name === undefined ? list : `${list}/${encodeURIComponent(name)}`;
 }
 
-/** Clients with the same environment share their credentials. */
+/** Returns a client, without sending a request yet. Clients with the same environment share their credentials. */
 export function connectKubernetes(environment: Environment): Client {
   const session = sessionOf(environment, environment['KUBECONFIG']);
   let clockAheadMs = 0;
@@ -121,7 +134,8 @@ export function connectKubernetes(environment: Environment): Client {
       }),
       onResponse: ({ headers }: Response) => {
         if (stream !== undefined) return;
-        // The header has whole seconds, and was written at some time during the call.
+        // The `Date` header is rounded down to whole seconds, and was written at an unknown moment during the request.
+        // Count only the part of the difference that these two effects cannot explain.
         const serverMs = Date.parse(headers.get('date') ?? '');
         clockAheadMs = Math.max(0, serverMs - Date.now()) + Math.min(0, serverMs + 1_000 - sentAtMs) || 0;
       },
@@ -181,7 +195,10 @@ interface CallDetails {
   readonly onFailure?: (status: Status) => void;
 }
 
-/** A request that got a 401 had no effect, so it is sent once more if there are other credentials by now. */
+/**
+ * Calls `send` with the current credentials. After a 401, reloads the credentials and, if they have changed, calls
+ * `send` once more. This is safe even for a write, because a request that was rejected with 401 had no effect.
+ */
 async function withAccess<T>(
   session: ClusterSession,
   signal: AbortSignal,
@@ -199,12 +216,13 @@ async function withAccess<T>(
     session.recordRefusal(used);
     const renewed = await find();
     if (!isDeepStrictEqual(renewed, used)) return send(renewed);
-    // The file may be corrected before the next call.
+    // Make the next call reload the credentials too, because the file may have been corrected by then.
     session.recordRefusal(renewed);
     throw error;
   }
 }
 
+/** Classifies an error response, and extracts the missing RBAC permission from its message if there is one. */
 function explain(status: number, { reason = '', message = '' }: Status): Explanation {
   const [, verb, resource] = / cannot (\w+) resource "([\w/]+)"/.exec(message) ?? [];
   const namespace = / in the namespace "([\w-]+)"/.exec(message)?.[1];
@@ -212,19 +230,21 @@ function explain(status: number, { reason = '', message = '' }: Status): Explana
   return { kind: kindOfStatus(status), type: status === 401 ? 'Unauthorized' : reason, text: message, permission };
 }
 
+/** Yields the items of a paginated list. It reduces the page size after a response that is too large. */
 async function* readPages<T>(
   read: (query: Record<string, string>, onFailure: (status: Status) => void) => Promise<Page<T>>,
 ): AsyncGenerator<T, void> {
   let limit = PAGE_ITEMS;
   let position = '';
-  // Once etcd has compacted the list's snapshot, the error says where the list continues in the current one.
+  // If etcd has compacted the snapshot that is being listed, the `Expired` error contains a token with which the list
+  // continues in the current data.
   const resume = ({ reason, metadata }: Status): void => {
     if (reason === 'Expired') position = metadata?.continue ?? position;
   };
   for (;;) {
     const asked = position;
     const page = await read({ limit: String(limit), continue: position }, resume).catch((error: unknown): undefined => {
-      // One object can have a megabyte, and a response has a size limit.
+      // A single object can be a megabyte in size, so a full page can exceed the size limit for responses.
       if (isPlatformError(error) && error.type === 'EFBIG' && limit > 1) limit = Math.ceil(limit / 8);
       else if (position === asked) throw error;
     });

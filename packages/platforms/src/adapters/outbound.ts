@@ -1,4 +1,7 @@
-/** HTTP requests to other systems. `https:` URLs honor `HTTPS_PROXY` and `NO_PROXY`; `http:` URLs never use a proxy. */
+/**
+ * Sends HTTP requests to third-party systems, with limits on time and size. `https:` URLs honor `HTTPS_PROXY` and
+ * `NO_PROXY`, as described in `dial.ts`. `http:` URLs never use a proxy.
+ */
 import { addAbortListener } from 'node:events';
 import { type IncomingMessage, request as plainRequest } from 'node:http';
 import { Agent, type RequestOptions, request as tlsRequest } from 'node:https';
@@ -14,16 +17,20 @@ const DEFAULT_TIMEOUT_MS = 30_000;
 const DEFAULT_MAX_BYTES = 16 * 2 ** 20;
 
 export interface OutboundInit extends RequestInit {
-  /** `ca` replaces the system's roots. */
+  /** TLS settings. If `ca` is set, it is trusted instead of the system's root certificates. */
   readonly tls?: Pick<ConnectionOptions, 'ca' | 'cert' | 'key' | 'servername'>;
-  /** Covers the whole exchange. */
+  /** The time limit for the whole request and response. The default is 30 seconds. */
   readonly timeoutMs?: number;
+  /** The size limit for the response body. The default is 16 MiB. */
   readonly maxBytes?: number;
-  /** Gets the lines of a successful response as they arrive, in place of the body. `maxBytes` then bounds a line. */
+  /**
+   * If set, a response with status 200 is streamed to this function line by line, and the returned body is empty.
+   * `maxBytes` then limits the length of a line.
+   */
   readonly onLine?: (line: string) => void;
 }
 
-/** For `https.request`, and for libraries that take an agent. */
+/** An HTTPS agent that connects through `dialTls`, for `https.request` and for libraries that accept an agent. */
 export class OutboundAgent extends Agent {
   override createConnection(
     options: RequestOptions,
@@ -40,8 +47,9 @@ export class OutboundAgent extends Agent {
 let sharedAgent: OutboundAgent | undefined;
 
 /**
- * Like `fetch`, but it follows no redirect and reads the whole body before it resolves. It rejects with an error that
- * has a `code`, such as `ECONNREFUSED`, `ETIMEDOUT` or `EFBIG`.
+ * Sends a request like `fetch`, but follows no redirects and reads the whole body before it resolves. Throws an error
+ * with a `code` such as `ECONNREFUSED`, `ETIMEDOUT` or `EFBIG` (response too large), or the reason of an aborted
+ * signal.
  */
 export async function outboundFetch(input: string | URL | Request, init: OutboundInit = {}): Promise<Response> {
   const { tls, timeoutMs = DEFAULT_TIMEOUT_MS, maxBytes = DEFAULT_MAX_BYTES } = init;
@@ -55,7 +63,7 @@ export async function outboundFetch(input: string | URL | Request, init: Outboun
   const signal = init.signal ?? asked.signal;
   signal.throwIfAborted();
   const options = { method: asked.method, headers };
-  // Idle connections close before the common server timeout of 5 s.
+  // Close idle connections after 4 seconds, before the common server timeout of 5 seconds.
   sharedAgent ??= new OutboundAgent({ keepAlive: true, timeout: 4_000 });
   const sent = asked.url.startsWith('https:')
     ? tlsRequest(asked.url, { ...options, ...tls, agent: sharedAgent })

@@ -1,4 +1,8 @@
-/** Calls to Vault or OpenBao, configured with the variables of the `vault` command. */
+/**
+ * An HTTP client for Vault or OpenBao, used for secret stores and KMS keys. It is configured with the same environment
+ * variables as the `vault` command, such as `VAULT_ADDR` and `VAULT_NAMESPACE`. The code in `../vault/` obtains and
+ * renews its token.
+ */
 import { sharedSessions } from '../shared-sessions.ts';
 import { chooseTokens } from '../vault/choose-tokens.ts';
 import type { VaultPorts, VaultRequest } from '../vault/ports.ts';
@@ -17,19 +21,25 @@ import { readText, readTls } from './vault-files.ts';
 import { keepRefusals } from './vault-refusals.ts';
 
 export interface VaultClient {
-  /** `path` follows `/v1/`, and is already escaped. Returns the whole response. Rejects with a `PlatformError`. */
+  /**
+   * Sends an authenticated request, and returns the whole response body. `path` is the part after `/v1/`, and must
+   * already be escaped. Throws a `PlatformError`.
+   */
   call<Answer>(method: string, path: string, body?: object, options?: VaultCallOptions): Promise<Answer>;
 }
 
 interface VaultCallOptions extends CallOptions {
-  /** What a denial asks to grant. The default is `read` or `update` on the path. */
+  /**
+   * The permission that the error tells the operator to grant if Vault denies the request. The default is `read` on the
+   * path for a GET, and `update` for other methods.
+   */
   readonly permission?: string;
 }
 
-/** Node fires a longer timer at once. */
+/** The longest delay that `setTimeout` supports. Node fires a timer with a longer delay immediately. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
-/** The session of all stores and keys in this process. It also renews its token while idle. */
+/** Returns the client that all stores and keys with this environment share. It renews its token even while idle. */
 export const sharedVaultClient: (environment: Environment) => VaultClient = sharedSessions((environment) => {
   let timer: NodeJS.Timeout | undefined;
   return connectVault(environment, (ms, task) => {
@@ -38,6 +48,7 @@ export const sharedVaultClient: (environment: Environment) => VaultClient = shar
   });
 });
 
+/** Creates a client with its own login. The client calls `wakeAfter` to schedule the renewal of its token. */
 export function connectVault(environment: Environment, wakeAfter: VaultPorts['wakeAfter']): VaultClient {
   const { isCommand = false, directory } = loginScope();
   const ports: VaultPorts = {
@@ -54,7 +65,7 @@ export function connectVault(environment: Environment, wakeAfter: VaultPorts['wa
     async call<Answer>(method: string, path: string, body?: object, options: VaultCallOptions = {}): Promise<Answer> {
       const { host } = new URL(addressOf(environment));
       const permission = options.permission ?? `${method === 'GET' ? 'read' : 'update'} on ${path.split('?')[0]}`;
-      // The caller's signal and deadline end its own request and its wait for a login, but not the login.
+      // The caller's signal and deadline cancel its own request and its wait for a login. The login itself continues.
       const work = (signal: AbortSignal): Promise<Answer> =>
         tokens.use((token) => send(environment, { method, path, body, token }, { ...options, signal, permission }));
       return withDeadline(work, options).catch((error: unknown) => {
@@ -89,7 +100,7 @@ async function send<Answer>(
 function apiFor(permission: string | undefined): Api<{ errors?: string[] }> {
   return {
     name: 'Vault',
-    // A standby that cannot forward a request names the active server.
+    // A standby that cannot forward a request redirects it to the active server.
     followsRedirect: true,
     publicFields: ['role', 'name', 'paths', 'x-vault-namespace', 'x-vault-request'],
     explain(status, { errors }) {
