@@ -1,4 +1,8 @@
-/** Sends one request over a new TLS connection, and nothing before the caller has verified the peer. */
+/**
+ * Sends HTTPS requests from the hub to a listener: the optional HTTPS port of a host's agent, or the hub's own port for
+ * hosts. Each request uses a new TLS connection, and nothing is sent until the caller has verified the peer's
+ * certificate.
+ */
 
 import { once } from 'node:events';
 import { request as httpRequest } from 'node:http';
@@ -12,7 +16,7 @@ import { dialTls } from '@rollcall/protocol/adapters/outbound';
 import { presentedChain } from '@rollcall/x509';
 
 const ANSWER_MAX_BYTES = 65_536; // 64 KiB
-/** The caller verifies the certificate, by other rules than OpenSSL's. */
+/** OpenSSL's verification is turned off, because the caller verifies the certificate by Rollcall's own rules. */
 const UNVERIFIED: ConnectionOptions = { minVersion: 'TLSv1.3', ALPNProtocols: ['http/1.1'], rejectUnauthorized: false };
 
 export interface ListenerRequest {
@@ -29,14 +33,22 @@ export interface ListenerTimeouts {
   readonly hostAnswerTimeoutMs: number;
 }
 
+/** The two checks of the peer's certificate. Each throws to reject the peer. */
 interface ListenerCheck<Leaf> {
-  /** Runs while connecting, so that an inspecting proxy does not hide a listener that is directly reachable. */
+  /**
+   * Verifies the chain and returns its leaf. It runs while connecting, so that a proxy that intercepts TLS does not
+   * hide a listener that is directly reachable.
+   */
   readonly verifyChain: (chain: readonly Uint8Array[]) => Leaf;
-  /** Runs afterward, and may ask the database. */
+  /** Verifies the leaf after connecting, and before the request is sent. It may query the database. */
   readonly verifyLeaf: (leaf: Leaf) => Promise<void>;
 }
 
-/** Rejects with `listener_unreachable`, `listener_timeout`, `listener_answer_unusable`, or the error of a check. */
+/**
+ * Sends one request to an agent's listener, and returns the response, whose body may have at most 64 KiB. Connecting
+ * and waiting for the response have separate timeouts. Rejects with `listener_unreachable`, `listener_timeout`,
+ * `listener_answer_unusable`, or the error of a certificate check.
+ */
 export async function askListener<Leaf>(
   { address, method, path, headers, body }: ListenerRequest,
   { verifyChain, verifyLeaf }: ListenerCheck<Leaf>,
@@ -55,7 +67,8 @@ export async function askListener<Leaf>(
     socket = await dialTls(parseListenAddress(address), UNVERIFIED, deadline.signal, verify);
     cancel();
     verifying = verifyLeaf(leaves.get(socket) as Leaf);
-    // The request takes the socket at once. Node refuses one with unread bytes, and session tickets are about to arrive.
+    // Attach the request to the socket at once, although it is sent later. Node refuses a socket with unread bytes, and
+    // TLS session tickets are about to arrive.
     const request = httpRequest({ createConnection: () => socket, method, path, maxHeaderSize: limits.headerBytes });
     const length = body === undefined ? {} : { 'content-length': body.length };
     const send = async (): Promise<void> => {
@@ -69,7 +82,7 @@ export async function askListener<Leaf>(
       readAnswer(response, ANSWER_MAX_BYTES);
     return await exchange(request, { signal: deadline.signal, send, read });
   } catch (error) {
-    // A failed check explains more than a failed connection.
+    // If the certificate check has failed too, throw its error, which explains more than a failed connection.
     await verifying;
     throw toListenerError(deadline.signal.aborted ? deadline.signal.reason : error);
   } finally {
@@ -89,7 +102,10 @@ function toListenerError(error: unknown): RollcallError {
   return new RollcallError('listener_unreachable', { cause }, { cause: error });
 }
 
-/** Returns the status from this hub's own listener for hosts. Rejects with `hub_unreachable`, `hub_timeout` or the error of `verify`. */
+/**
+ * Sends one request to this hub's own listener for hosts, and returns the HTTP status. `verify` receives the server's
+ * certificate first. Rejects with `hub_unreachable`, `hub_timeout` or a `RollcallError` from `verify`.
+ */
 export async function askOwnListener(
   { address, ...request }: ListenerRequest,
   verify: (leaf: Uint8Array) => void,

@@ -1,4 +1,7 @@
-/** Reads and writes the small files of a hub: keys, passwords and the trust record. */
+/**
+ * Reads and writes the hub's small files: keys, passwords and the trust record. The trust record is a file outside the
+ * database that records evictions and revocations, so that restoring an old database cannot undo them.
+ */
 
 import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { open, readFile, rename, stat } from 'node:fs/promises';
@@ -11,22 +14,31 @@ import { effectiveAccess } from '@rollcall/protocol/adapters/file-info';
 import { isSystemdCredential } from '@rollcall/protocol/adapters/systemd';
 import { systemWrites } from '@rollcall/protocol/internal/system-writes';
 
+/** Returns the password in a file. Throws `database_password_loose_mode` if other users have access to the file. */
 export function readDatabasePassword(file: string): string {
   return readPrivateText(file, 'database_password_loose_mode');
 }
 
-/** Drops line breaks at both ends, but no spaces, which a password may have. Throws `ifLoose` unless only the owner can read the file. */
+/**
+ * Returns the text of a private file without blank lines at either end. Spaces are kept, because a password may contain
+ * them. It throws the same errors as `readPrivateLines`.
+ */
 export function readPrivateText(file: string, ifLoose: ErrorCode = 'file_loose_mode'): string {
   const lines = readPrivateLines(file, ifLoose);
   const hasText = (line: string) => line.trim() !== '';
   return lines.slice(lines.findIndex(hasText), lines.findLastIndex(hasText) + 1).join('\n');
 }
 
+/**
+ * Returns the lines of a private text file. Throws the error `ifLoose` if anyone but the owner has access to the file,
+ * and `file_unreadable` if it cannot be read or is not text.
+ */
 export function readPrivateLines(file: string, ifLoose: ErrorCode = 'file_loose_mode'): string[] {
   const bytes = readSecretFile(file, 'file_unreadable', ifLoose);
   return (decodeText(bytes) ?? refuseBinary(file, bytes)).split('\n');
 }
 
+/** Returns the text of a file with any mode, replacing undecodable bytes. Throws `file_unreadable`. */
 export function readPublicText(file: string): string {
   const bytes = readSecretFile(file, 'file_unreadable');
   return decodeLossyText(bytes) ?? refuseBinary(file, bytes);
@@ -40,7 +52,10 @@ function refuseBinary(file: string, bytes: Uint8Array): never {
   });
 }
 
-/** With `ifLoose`, throws that error unless only the owner can read the file. */
+/**
+ * Returns the content of a small file. Throws the error `otherwise` if the file is unreadable, too large or not a
+ * regular file. If `ifLoose` is given, throws that error if anyone but the owner has access to the file.
+ */
 export function readSecretFile(
   file: string,
   otherwise: 'kek_unreadable' | 'file_unreadable',
@@ -76,13 +91,14 @@ export async function createFile(file: string, bytes: Uint8Array, mode: number):
   await syncDirectory(dirname(file));
 }
 
+/** Syncs a directory to disk, so that a new or renamed entry survives a crash. */
 export function syncDirectory(path: string): Promise<void> {
   return systemWrites.syncDirectory(path);
 }
 
 /** Where the trust record is kept. */
 export interface TrustStorage {
-  /** `undefined`: there is no record. Rejects if the record cannot be read. */
+  /** Returns the record, or `undefined` if there is none. Rejects if the record cannot be read. */
   read(): Promise<Uint8Array | undefined>;
   /**
    * Replaces the record and syncs it to disk. Throws `ReplacedFile` instead if the file has changed since the last read or
@@ -93,10 +109,11 @@ export interface TrustStorage {
   needsWrite?(): Promise<boolean>;
 }
 
+/** Thrown by `TrustStorage.write` if something else has changed or deleted the file. It contains what is there now. */
 export class ReplacedFile extends Error {
   readonly code = 'replaced';
   readonly stamp: string;
-  /** `undefined`: the file is missing. */
+  /** The current content, or `undefined` if the file is missing. */
   readonly bytes: Uint8Array | undefined;
 
   constructor(stamp: string, bytes: Uint8Array | undefined) {
@@ -133,7 +150,10 @@ export function createTrustStorage(file: string): Required<TrustStorage> {
   };
 }
 
-/** Changes when the file is written, replaced or deleted, and when another volume is mounted in its place. */
+/**
+ * Returns a text that changes when the file is written, replaced or deleted, or when another volume is mounted in its
+ * place. It is `missing` if the file does not exist.
+ */
 export async function stampOf(file: string): Promise<string> {
   try {
     const { dev, ino, size, mtimeNs } = await stat(file, { bigint: true });
@@ -144,6 +164,7 @@ export async function stampOf(file: string): Promise<string> {
   }
 }
 
+/** Replaces a file atomically, by writing `FILE.new` with this mode and renaming it. */
 export async function replaceSmallFile(file: string, bytes: Uint8Array, mode: number): Promise<void> {
   await replaceAtomically(systemWrites, file, bytes, {
     temporary: `${file}.new`,
@@ -157,13 +178,14 @@ export async function moveFile(from: string, to: string): Promise<void> {
   await syncDirectory(dirname(to));
 }
 
+/** Creates a directory and its parents if needed, and makes the directory accessible only to its owner. */
 export function createPrivateDirectory(path: string): void {
   mkdirSync(path, { recursive: true, mode: 0o700 });
   // The root of a pod's volume counts as private, and only the kubelet can change its mode.
   if (effectiveAccess(statSync(path)).mode !== 0o700) chmodSync(path, 0o700);
 }
 
-/** Throws `file_unreadable` if the path cannot be checked: unreadable does not mean absent. */
+/** Returns whether a path exists. Throws `file_unreadable` if that cannot be checked, as with a permission error. */
 export function exists(path: string): boolean {
   try {
     return statSync(path, { throwIfNoEntry: false }) !== undefined;
@@ -172,7 +194,7 @@ export function exists(path: string): boolean {
   }
 }
 
-/** Like `exists`, for a running hub: on a volume that hangs, a synchronous call would stop the whole process. */
+/** Like `exists`, for use in a running hub, where a synchronous call on a hung volume would stop the whole process. */
 export async function existsAsync(path: string): Promise<boolean> {
   try {
     await stat(path);
@@ -187,11 +209,12 @@ function unreadable(file: string, cause: unknown): RollcallError {
   return new RollcallError('file_unreadable', { file, reason: (cause as { code?: string }).code ?? '' }, { cause });
 }
 
+/** Deletes a file. It does nothing if the file does not exist. */
 export function removeFile(path: string): void {
   rmSync(path, { force: true });
 }
 
-/** The copies of the database that migrations have left in the data directory. */
+/** Returns the paths of the copies of the database that migrations have left in the data directory. */
 export function listOldCopies(dir: string): readonly string[] {
   return readdirSync(dir)
     .filter((name) => /^(?:before-schema-\d+\.backup|hub\.db\.migrated)$/.test(name))

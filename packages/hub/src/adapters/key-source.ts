@@ -1,4 +1,7 @@
-/** Where the key-encryption key comes from: a file with the key itself, or with the key wrapped by a KMS. */
+/**
+ * Reads and writes the file with the key-encryption key (KEK), which encrypts the secrets in the hub's database. The
+ * file contains either the key itself, or the key wrapped (encrypted) by a KMS. The KMS can be an external command.
+ */
 
 import { closeSync, fstatSync, openSync, readFileSync, statSync } from 'node:fs';
 import { decodeBase64url, encodeBase64url, equalBytes, utf8 } from '@rollcall/core/bytes';
@@ -15,12 +18,13 @@ export interface KeyFile {
   readonly wrapped?: WrappedKek | undefined;
 }
 
-/** The length of a first key. A key from `hub rotate-kek` has twice as many bytes. */
+/** The length of a hub's initial key. A key from `hub rotate-kek` has twice as many bytes. */
 const KEK_BYTES = 32;
 
 /**
- * May ask a KMS, so never call it in a transaction. Throws `kek_unreadable`, `kek_loose_mode` if other users can read
- * the file, `kms_unavailable` or `kms_refused`.
+ * Returns the key in a key file, unwrapped by the KMS if needed. That can be slow, so never call it in a transaction.
+ * Throws `kek_unreadable`, `kms_unavailable`, `kms_refused` or, unless `ignoreMode` is set, `kek_loose_mode` if other
+ * users have access to the file.
  */
 export async function readKeyFile(file: string, { ignoreMode } = { ignoreMode: false }): Promise<KeyFile> {
   const bytes = readSecretFile(file, 'kek_unreadable', ignoreMode ? undefined : 'kek_loose_mode');
@@ -30,22 +34,30 @@ export async function readKeyFile(file: string, { ignoreMode } = { ignoreMode: f
   return { kek: await unwrapKek(wrapped), wrapped };
 }
 
-/** Asks no KMS, and ignores the file's mode. `undefined` if the file has no wrapped key. Throws `kek_unreadable`. */
+/**
+ * Returns the wrapped key in a key file, or `undefined` if the file does not contain one. It does not contact the KMS
+ * or check the file's mode. Throws `kek_unreadable`.
+ */
 export function readWrappedKek(file: string): WrappedKek | undefined {
   return decodeWrappedKek(readSecretFile(file, 'kek_unreadable', undefined));
 }
 
+/** Returns the content of a key file: the wrapped key if there is one, and otherwise the key itself. */
 export function encodeKeyFile({ kek, wrapped }: KeyFile): Uint8Array {
   return wrapped === undefined ? encodeKek(kek) : encodeWrappedKek(wrapped);
 }
 
-/** Whoever can write the file chooses the program. Root takes backups, and must not run one for the hub's user. */
+/**
+ * For a key file that specifies a command as its KMS, throws `kek_unreadable` unless the file belongs to root or the
+ * current user, and nobody else can write it. Whoever can write the file chooses the program, and root, which takes
+ * backups, must not run a program that the hub's user has chosen.
+ */
 function assertMayRun(file: string, bytes: Uint8Array): void {
   const descriptor = openSync(file, 'r');
   try {
     const { uid, mode, size } = fstatSync(descriptor);
     const isOwn = (uid === 0 || uid === process.getuid?.()) && (mode & 0o022) === 0;
-    // The path may lead to another file than a moment ago.
+    // Compare the content too, because the path may have been replaced since it was read.
     if (isOwn && size === bytes.length && equalBytes(readFileSync(descriptor), bytes)) return;
   } finally {
     closeSync(descriptor);
@@ -58,7 +70,10 @@ function assertMayRun(file: string, bytes: Uint8Array): void {
   });
 }
 
-/** Reads a file that contains the key itself, in base64url. */
+/**
+ * Reads a file that contains the key itself, in base64url. Throws `kek_unreadable` or, unless `ignoreMode` is set,
+ * `kek_loose_mode`.
+ */
 export function readKek(file: string, { ignoreMode } = { ignoreMode: false }): SecretBytes<'kek'> {
   return parseKek(file, readSecretFile(file, 'kek_unreadable', ignoreMode ? undefined : 'kek_loose_mode'));
 }
@@ -78,11 +93,12 @@ function decodeKek(bytes: Uint8Array): Uint8Array | undefined {
   }
 }
 
+/** Returns the content of a key file that contains the key itself: one line of base64url. */
 export function encodeKek(key: SecretBytes<'kek'>): Uint8Array {
   return utf8(`${encodeBase64url(key.reveal())}\n`);
 }
 
-/** Writes the key file atomically. Run as root, it gives the file to the owner of `oldFile`. */
+/** Writes a new key file atomically. When run as root, it gives the new file the same owner as `oldFile`. */
 export async function writeNextKek(file: string, wrapped: Uint8Array, oldFile: string): Promise<void> {
   await replaceFile(file, wrapped);
   if (process.getuid?.() === 0) giveFile(file, statSync(oldFile));

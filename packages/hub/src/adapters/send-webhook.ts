@@ -1,4 +1,7 @@
-/** Reads the webhook's files, and posts to its receivers. Their URLs are secrets, so no error contains one. */
+/**
+ * Sends the hub's notifications to webhook receivers. One file lists the receivers' URLs, and an optional second file
+ * contains the secrets for signing requests. The URLs are secrets too, so no error message contains one.
+ */
 import { createHmac } from 'node:crypto';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import {
@@ -16,29 +19,37 @@ import { readPrivateLines, readPrivateText } from './files.ts';
 export interface WebhookRequest {
   readonly url: string;
   readonly body: string;
-  /** With an id, the request is signed as Standard Webhooks specifies. */
+  /**
+   * The message id. If it is set and a secret file is configured, the request is signed as Standard Webhooks specifies.
+   */
   readonly id?: string;
 }
 
 export interface WebhookPort {
-  /** Only a configured one: the readers of a message cannot open the hub's loopback address. */
+  /** The URL for links in messages. It is set only if configured, because recipients cannot open a loopback address. */
   readonly dashboardUrl?: string | undefined;
-  /** The usable receivers, and the first problem of each file. Without its secret, a signed request fails. */
+  /**
+   * Reads both files, and returns the usable receivers, the first problem of the URL file, and the first problem of the
+   * secret file. While the secret file is unusable, signed requests fail.
+   */
   read(): {
     readonly receivers: readonly Receiver[];
     readonly problem?: RollcallError;
     readonly secretProblem?: RollcallError;
   };
-  /** Never rejects. */
+  /** Posts a JSON body, with a timeout of 15 seconds. It never rejects: without a response, the `status` is `null`. */
   post(request: WebhookRequest, signal: AbortSignal): Promise<Answer>;
 }
 
 const TIMEOUT_MS = 15_000;
 const ANSWER_BYTES = 1_048_576;
-/** At least 24 bytes. */
+/** A signing secret: at least 24 bytes in base64, optionally with the prefix `whsec_`. */
 const SECRET = /^(?:whsec_)?([A-Za-z0-9+/]{32,}={0,2})$/;
 
-/** Returns `undefined` without a webhook. Reads both files at each use. */
+/**
+ * Returns the webhook, or `undefined` if no URL file is configured. The files are read again at each use, so changes to
+ * them need no restart.
+ */
 export function openWebhook(config: WebhookConfig & Pick<DashboardConfig, 'dashboardUrl'>): WebhookPort | undefined {
   const { webhookUrlFile: urlFile, webhookSecretFile: secretFile, dashboardUrl } = config;
   if (urlFile === undefined) return undefined;
@@ -49,7 +60,7 @@ export function openWebhook(config: WebhookConfig & Pick<DashboardConfig, 'dashb
   return { dashboardUrl, read, post: (request, signal) => post(request, secretFile, signal) };
 }
 
-/** Throws the first problem of the webhook's files. */
+/** Throws the first problem of the URL file or, if it has none, of the secret file. Does nothing without a webhook. */
 export function assertUsable(port: WebhookPort | undefined): void {
   const { secretProblem, problem = secretProblem } = port?.read() ?? {};
   if (problem !== undefined) throw problem;
@@ -113,7 +124,10 @@ function sign(id: string, body: string, keys: readonly Uint8Array[]): Record<str
   return { 'webhook-id': id, 'webhook-timestamp': timestamp, 'webhook-signature': macs.join(' ') };
 }
 
-/** One signature for each line, so that receivers can move to a new secret without a gap. */
+/**
+ * Returns all secrets in the file. A request has one signature per secret, so that receivers can move to a new secret
+ * without a gap. Throws `malformed_file` for an invalid secret.
+ */
 function readSecrets(file: string): Uint8Array[] {
   return readPrivateText(file)
     .trim()

@@ -1,6 +1,14 @@
 /**
- * Signs audit checkpoints, and keeps the proofs that hosts ask for. The hub signs only the tree in its trust record, which
- * accepts a tree only if it extends the last one. So a change in the database alone never gets a signature.
+ * Signs audit checkpoints, and prepares the proofs with which hosts verify that the audit log was only appended to.
+ *
+ * The audit log is a Merkle tree, and an audit checkpoint is the hub's signature over the tree's size and root. In its
+ * heartbeat, a host reports the size that it has last seen. The response contains a newer checkpoint, and a proof that
+ * the new tree extends the old one.
+ *
+ * The hub signs only the tree in its trust record, a file outside the database that accepts a tree only if it extends
+ * the previous one. A change in the database alone therefore never gets a signature.
+ *
+ * Records that were written outside the tree are "adopted" into it: see `adoptRecords`.
  */
 
 import { type GrowingTree, type SignedAuditCheckpoint, signAuditCheckpoint } from '@rollcall/core/audit';
@@ -19,12 +27,12 @@ import type { Part, RecordedHeartbeat } from '../fleet/hosts/received-heartbeat.
 import { hubActor, lastAuditSeq, toRow } from './audit.ts';
 import { growTree, proveConsistency, readTree, toTree } from './tree.ts';
 
-/** A replica shows no audit checkpoint if it has not read the database for this long. */
+/** A replica serves no audit checkpoint if it has not read the database for this long. */
 export const AUDIT_FRESH_MS = 60_000;
 /** How long a replica reuses a proof. Longer than the longest interval between heartbeats. */
 const AUDIT_PROOF_KEPT_MS = 300_000;
 const AUDIT_PROOFS_KEPT = 2_000;
-/** How many proofs a replica builds in `limits.storePollMs`. */
+/** The most proofs that a replica builds in one round, that is, in one `refresh` every `limits.storePollMs`. */
 export const AUDIT_PROOFS_PER_ROUND = 500;
 
 interface Deps extends Tables {
@@ -34,37 +42,47 @@ interface Deps extends Tables {
   readonly hubKey: () => HubKey;
 }
 
+/** The tree that was last signed, with its checkpoint. */
 export interface SignedTree {
   readonly tree: GrowingTree;
   readonly checkpoint: SignedAuditCheckpoint;
+  /** The stored audit reset, if any: a statement signed with the hub root that lets hosts accept a changed log. */
   readonly reset: string | undefined;
   /** The response for a host that needs no proof. */
   readonly answer: string;
 }
 
+/** Keeps one replica's signed checkpoint and proofs in memory. `refresh` must be called regularly to update them. */
 export class AuditCheckpoints {
   readonly #deps: Deps;
   #signed: SignedTree | undefined;
   #refreshedAtMs = Number.NEGATIVE_INFINITY;
-  /** The sizes that hosts have named since the last round. */
+  /** The tree sizes that hosts have reported since the last round. */
   #asked = new Set<number>();
   /** The hosts that have added a size. Each may add one, so that a few hosts cannot fill a round. */
   readonly #askers = new Set<string>();
-  /** Responses with a proof, by the size that the host has. */
+  /** The responses that contain a proof, keyed by the tree size that the host has seen. */
   readonly #answers = new Map<number, { readonly text: string; readonly atMs: number }>();
 
   constructor(deps: Deps) {
     this.#deps = deps;
   }
 
-  /** `undefined` while the database may be an older copy, or this replica may be far behind the others. */
+  /**
+   * The latest signed tree. It is `undefined` if the trust record reports a problem (the database may be an older
+   * copy), if this replica has not refreshed for a minute, or if nothing is signed yet with the current hub key.
+   */
   get signed(): SignedTree | undefined {
     const { clock, trust, hubKey } = this.#deps;
     const isFresh = trust.problem === null && clock.monotonic() - this.#refreshedAtMs < AUDIT_FRESH_MS;
     return isFresh && this.#signed?.checkpoint.hubKey === hubKey().record ? this.#signed : undefined;
   }
 
-  /** JSON for a host that has seen `size` records. Never waits for the database: without a proof, the host asks again. */
+  /**
+   * Returns the JSON response for a host that has seen `size` records, and requests a proof for the next round. Returns
+   * `undefined` if there is no checkpoint, or if the proof is not ready. It never waits for the database, because the
+   * host asks again in a later heartbeat.
+   */
   answer(host: string, size: number): string | undefined {
     const { signed } = this;
     const isNew = size > 0 && !this.#asked.has(size) && !this.#askers.has(host);
@@ -76,7 +94,10 @@ export class AuditCheckpoints {
     return this.#answers.get(size)?.text;
   }
 
-  /** Signs the newest tree, and builds the proofs that hosts need. Returns whether records are waiting for adoption. */
+  /**
+   * Runs one round: adopts a batch of records if needed, signs the newest tree, and builds the requested proofs.
+   * Returns whether more records are waiting to be adopted.
+   */
   async refresh(): Promise<boolean> {
     const { db, vault, clock, trust } = this.#deps;
     const startedAtMs = clock.monotonic();
@@ -99,7 +120,7 @@ export class AuditCheckpoints {
   async #sign(): Promise<void> {
     const { db, vault, trust, trustDomain } = this.#deps;
     const { auditTree } = trust.record;
-    // Until `audit.adopted` names them, adopted records look like the hub's own.
+    // Do not sign during an adoption. Until `audit.adopted` lists them, adopted records look like the hub's own.
     if (trust.problem !== null || auditTree === undefined || auditTree.adoptsFrom !== undefined) {
       this.#signed = undefined;
       return;
@@ -116,7 +137,7 @@ export class AuditCheckpoints {
     this.#signed = { tree, checkpoint, reset, answer: JSON.stringify({ checkpoint, reset }) };
   }
 
-  /** One query for each size, however many hosts have it. */
+  /** Discards old proofs and builds the requested ones, once per size, however many hosts have asked for it. */
   async #prove(): Promise<void> {
     const { db, clock } = this.#deps;
     const asked = this.#asked;
@@ -139,15 +160,16 @@ export class AuditCheckpoints {
   }
 }
 
-// Adds records to the tree that were written without it: by an older version, or by an attacker with access to the database.
-// The hub cannot tell which, so a record `audit.adopted` names them.
-
-/** Adopts one batch. */
+/**
+ * Adds one batch of records to the tree that were written without it, either by an older release or by an attacker with
+ * access to the database. The hub cannot tell which, so after the last batch it appends a record `audit.adopted` with
+ * their range. A missing record is replaced with `audit.record_lost`.
+ */
 function adoptRecords(db: Db, vault: Vault, at: number): Promise<void> {
   return transact(db, async (tx) => {
     const tree = await readTree(tx, vault);
     const last = Math.max(await lastAuditSeq(tx), tree.size);
-    // Deleting the remaining records must not end an adoption without `audit.adopted`.
+    // Even if the remaining records were deleted, an adoption that has begun must finish with `audit.adopted`.
     if (last === tree.size && tree.adoptsFrom === undefined) return;
     const to = Math.min(last, tree.size + limits.storeBatchRows);
     const found = await tx
@@ -173,7 +195,10 @@ function adoptRecords(db: Db, vault: Vault, at: number): Promise<void> {
   });
 }
 
-/** Ignores an invalid header, so that it cannot cost the host its heartbeat. */
+/**
+ * Returns the `audit` member to append to a heartbeat's JSON response, or the empty string if the host did not ask for
+ * a checkpoint or none is ready. An invalid header is ignored, so that it cannot make the heartbeat fail.
+ */
 export function sendAuditCheckpoint(hub: { auditCheckpoints: AuditCheckpoints }, heartbeat: RecordedHeartbeat): Part {
   const size = heartbeat.headers[AUDIT_HEADER];
   if (typeof size !== 'string' || !/^\d{1,15}$/.test(size)) return '';

@@ -1,4 +1,8 @@
-/** Audit records, written in the transaction of the change that they record. */
+/**
+ * Writes and searches the hub's audit log. Each record is written in the same transaction as the change that it
+ * describes, so neither can exist without the other. Records are also appended to a Merkle tree (`tree.ts`), which lets
+ * hosts detect later changes to the log.
+ */
 
 import { RollcallError } from '@rollcall/core/errors';
 import * as decode from '@rollcall/core/internal/decode';
@@ -11,6 +15,7 @@ import type { Db, Tx } from '../database/schema.ts';
 import type { Vault } from '../database/vault.ts';
 import { type AuditRow, growTree, readTree } from './tree.ts';
 
+/** The host, operator or hub process to which an audit record attributes an action. */
 export interface Actor {
   readonly id: string;
   readonly kind: 'host' | 'operator' | 'hub';
@@ -24,6 +29,7 @@ export interface Actor {
 /** The actor of changes that the hub makes without an operator. */
 export const hubActor: Actor = { id: 'hub', kind: 'hub', authMethod: 'process', verified: true };
 
+/** A record before it is stored. `at` is in Unix milliseconds. */
 export interface AuditEntry {
   readonly at: number;
   readonly actor: Actor;
@@ -36,16 +42,22 @@ export interface AuditEntry {
 
 const vaults = new WeakMap<Tx, Vault>();
 
-/** Makes the records of this transaction part of the tree. The hub calls it at the start of every transaction. */
+/**
+ * Makes `appendAudits` add this transaction's records to the Merkle tree. The hub calls it at the start of every
+ * transaction. Records that are written without it are added to the tree later, by `adoptRecords`.
+ */
 export function keepAuditTree(tx: Tx, vault: Vault): void {
   vaults.set(tx, vault);
 }
 
+/** Appends one record, as `appendAudits` does. */
 export function appendAudit(tx: Tx, entry: AuditEntry): Promise<void> {
   return appendAudits(tx, [entry]);
 }
 
-/** Records a change that `actor` makes in this transaction. */
+/**
+ * Appends a record with the current time and the outcome `done`, for a change that `actor` makes in this transaction.
+ */
 export function auditChange(
   { clock }: { readonly clock: { now(): number } },
   tx: Tx,
@@ -60,15 +72,18 @@ export function auditChange(
 const insertRows = compileOnce((db, rows: readonly AuditRow[]) => db.insertInto('audit').values(rows));
 
 /**
- * Appends the records in this order. Every change has a record in its transaction, so checking the actor here means that
- * no change commits after the revocation of its operator. Record a change before it revokes its own actor.
+ * Appends the records in this order, with consecutive sequence numbers. Throws `unauthenticated` if the token or
+ * session of an actor has been revoked.
+ *
+ * Every change has a record in its transaction, so that check means that no change commits after the revocation of its
+ * operator. If a change revokes its own actor, append the record first.
  */
 export async function appendAudits(tx: Tx, entries: readonly AuditEntry[]): Promise<void> {
   if (entries.length === 0) return;
   for (const actor of new Set(entries.map((entry) => entry.actor))) await actor.assertStillAccepted?.(tx);
   const vault = vaults.get(tx);
   const tree = vault && (await readTree(tx, vault));
-  // The tree remembers the numbers of deleted records.
+  // The size of the tree includes deleted records, whose numbers must not be reused.
   const last = Math.max(await lastAuditSeq(tx), tree?.size ?? 0);
   const rows = entries.map((entry, at) => toRow(entry, last + 1 + at));
   // If earlier records are not in the tree yet, these wait for `adoptRecords` too.
@@ -85,12 +100,16 @@ const selectLastSeq = compileOnce((db) =>
     .limit((e) => e.lit(1)),
 );
 
+/** Returns the highest sequence number in the table `audit`, or 0 if the table is empty. */
 export async function lastAuditSeq(db: Db): Promise<number> {
   const [last] = await selectLastSeq(db);
   return last?.seq ?? 0;
 }
 
-/** The database would replace half of a surrogate pair, and the record would then differ from its leaf. */
+/**
+ * Returns the database row for an entry. Unpaired surrogates in the actor's id and the target are replaced here,
+ * because the database would replace them, and the stored record would then differ from its leaf in the tree.
+ */
 export function toRow(entry: AuditEntry, seq: number): AuditRow {
   return {
     seq,
@@ -106,7 +125,7 @@ export function toRow(entry: AuditEntry, seq: number): AuditRow {
   };
 }
 
-/** A record must match all fields. */
+/** The conditions of a search. A record must match all fields that are set. */
 export interface AuditFilter {
   readonly actor?: string | undefined;
   /** An action, or the part before its dot: `pin` matches every action on pins. */
@@ -123,7 +142,10 @@ export interface AuditFilter {
   readonly order?: 'oldest' | 'newest' | undefined;
 }
 
-/** Filters in the database, so that every page is full. */
+/**
+ * Returns up to `limit` records that match the filter and have a sequence number above `after`. The database applies
+ * the filter, so only the last page is short. Throws `store_unreadable` if a record's details are not a JSON object.
+ */
 export async function listAudit(
   db: Db,
   after: number,
@@ -167,7 +189,7 @@ export async function listAudit(
   }));
 }
 
-/** Records have no MAC, so the text is untrusted. */
+/** Parses a record's details, which are untrusted because audit rows have no MAC. Throws `store_unreadable`. */
 function readDetails({ seq, details }: { readonly seq: number; readonly details: string }): Record<string, unknown> {
   try {
     return { ...decode.anyObject(parseJson(details), 'details') };

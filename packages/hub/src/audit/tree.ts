@@ -1,6 +1,9 @@
 /**
- * Stores the Merkle tree of the audit log. A row of `meta` has the newest subtrees, under a MAC. Each record has the
- * hashes of the subtrees that end with it. Those have no MAC, so the hub checks them against the root before it uses them.
+ * Stores the Merkle tree over the audit log, and builds the proofs that a newer tree extends an older one.
+ *
+ * One row of the table `meta`, protected by a MAC, contains the size of the tree and the hashes of the complete
+ * subtrees that make it up. Each audit record also stores the hashes of the subtrees that end with that record. Those
+ * have no MAC, so the hub checks them against the root before it relies on them.
  */
 
 import {
@@ -26,12 +29,16 @@ export type AuditRow = Omit<AuditTable, 'hashes'>;
 
 const treeMark = hubRecord<AuditTreeMark>('audit_tree');
 
-/** A missing or corrupt row gives the empty tree. The trust record then shows that the database has lost records. */
+/**
+ * Returns the stored tree, or the empty tree if its row is missing or corrupt. The trust record, a file outside the
+ * database with its own copy of the tree, then shows that the database has lost records.
+ */
 export async function readTree(db: Db, vault: Vault): Promise<AuditTreeMark> {
   const found = await awaitOrUnreadable(treeMark.find(db, vault));
   return found === undefined || found === 'unreadable' ? { size: 0, subtrees: [] } : found;
 }
 
+/** Converts the stored form of a tree to a tree that can compute its root and be appended to. */
 export function toTree({ size, subtrees }: AuditTreeMark): GrowingTree {
   return new GrowingTree(
     size,
@@ -39,7 +46,7 @@ export function toTree({ size, subtrees }: AuditTreeMark): GrowingTree {
   );
 }
 
-/** Stores the tree with these records appended, and returns the records with their hashes. */
+/** Appends records to the tree and stores the tree. Returns the records with their hashes, for the caller to insert. */
 export async function growTree(
   tx: Tx,
   vault: Vault,
@@ -53,7 +60,7 @@ export async function growTree(
   return hashed;
 }
 
-/** One line of JSON. Never change it, because signed roots depend on every byte. */
+/** Returns a record's leaf, which is one line of JSON. Never change the format: signed roots depend on every byte. */
 export function leafOf(row: AuditRow): string {
   const { seq, actor_id: id, actor_kind: kind, actor_auth_method: authMethod, action, target, outcome } = row;
   const actor = { id, kind, authMethod, verified: row.actor_verified === 1 };
@@ -61,7 +68,10 @@ export function leafOf(row: AuditRow): string {
   return `${fields.slice(0, -1)},"details":${asJsonValue(String(row.details))}}`;
 }
 
-/** The details of an adopted record can be any text. They must not add members or lines to the leaf. */
+/**
+ * Returns the text itself if it is JSON on one line, and otherwise quotes it as a string. A record that was written
+ * outside the tree can have any text as its details, which must not add members or lines to the leaf.
+ */
 function asJsonValue(text: string): string {
   try {
     JSON.parse(text);
@@ -71,21 +81,31 @@ function asJsonValue(text: string): string {
   }
 }
 
-/** Proves that `tree` extends its first `size` records. Returns `undefined` if hashes were lost or changed. */
+/**
+ * Returns the proof that `tree` extends the tree of its first `size` records, or `undefined` if stored hashes were lost
+ * or changed.
+ */
 export async function proveConsistency(db: Db, tree: GrowingTree, size: number): Promise<Uint8Array[] | undefined> {
   const plan = [subtreesOf(0, size), ...planConsistencyProof(size, tree.size)];
   const [root, ...proof] = (await readHashes(db, plan, [tree])) ?? [];
   return root !== undefined && isConsistent({ size, root }, tree, proof) ? proof : undefined;
 }
 
-/** Needs only the records after `old`, so that a record that was lost long ago does not matter. */
+/**
+ * Returns whether `tree` is `old` with zero or more records appended, and `false` if the hashes to prove that are
+ * missing. It needs only the records after `old`, so a record that was lost long ago does not matter.
+ */
 export async function extendsTree(db: Db, old: GrowingTree, tree: GrowingTree): Promise<boolean> {
   if (old.size === 0 || old.size > tree.size) return old.size === 0;
   const proof = await readHashes(db, planConsistencyProof(old.size, tree.size), [old, tree]);
   return proof !== undefined && isConsistent(old, tree, proof);
 }
 
-/** One hash for each group of subtrees, with at most two queries. The `known` trees provide their own subtrees. */
+/**
+ * Returns one combined hash for each group of subtrees, or `undefined` if a hash is missing. It takes hashes from the
+ * `known` trees where it can, then from the audit records, and then from archived blocks, with at most two queries. The
+ * hashes are not verified.
+ */
 export async function readHashes(
   db: Db,
   groups: readonly (readonly Subtree[])[],

@@ -1,7 +1,13 @@
 /**
- * Authenticates a request by its headers and client certificate, before its body is read. The hub may accept a request
- * from its cache, but always checks the database for changes before refusing one. All refusals take the same code path
- * and get the same response.
+ * Authenticates a request from a host or a caller by its headers and client certificate, before its body is read.
+ *
+ * There are three auth methods: `mtls` (a client certificate), `host-token` (a token for one host, either random or
+ * derived from the fleet's master key), and `shared-token` (a secret that many callers send, which identifies no host).
+ * A "claim" is what the headers present, before it is verified. A host's incarnation is a counter that invalidates its
+ * earlier credentials when it increases.
+ *
+ * The hub may accept a request from its cache, but always checks the database for changes before refusing one. All
+ * refusals follow the same code path and get the same response, so they reveal nothing about the cause.
  */
 
 import type { IncomingMessage } from 'node:http';
@@ -21,6 +27,7 @@ import { type HostTokenEntry, keyOf } from '../host-tokens/host-tokens.ts';
 import { type Claim, declaredHostOf, readClaim } from './claim.ts';
 import { type CertificateHub, isCertificateValid, type Presented, presentedCertificate } from './client-certificate.ts';
 
+/** The verified sender of a request. */
 export type Sender = AuthenticatedHost | SharedTokenCaller;
 
 export interface AuthenticatedHost {
@@ -28,31 +35,40 @@ export interface AuthenticatedHost {
   /** The host's own client certificate, if it presented one. It may be invalid unless `authMethod` is `mtls`. */
   readonly certificate: PeerCertificate | null;
   readonly entry: HostEntry;
-  /** The master key version from which the host token was derived; `null` for a random one, or none. */
+  /**
+   * The master key version from which the host token was derived. It is `null` for a random token, or without a token.
+   */
   readonly version: number | null;
-  /** The random host token; `null` for a derived one, or none. */
+  /** The random host token that was presented. It is `null` for a derived token, or without a token. */
   readonly hostToken: HostTokenEntry | null;
-  /** After an operator approves a new key, a heartbeat can have the previous incarnation for a day. */
+  /**
+   * The incarnation of the credential. It is normally the host's current one. For up to a day after an operator
+   * approves a new host key, a heartbeat may have the previous one.
+   */
   readonly incarnation: number;
-  /** The versions that the host has shown to have, by their values or by proofs. They do not authenticate it. */
+  /** The versions of secrets that the host has shown to possess, by value or by proof. They do not authenticate it. */
   readonly tokens: readonly PresentedToken[];
 }
 
 export interface SharedTokenCaller {
   readonly authMethod: 'shared-token';
-  /** Unverified: anyone with the token can send any name. */
+  /** The host name that the caller claims. It is not verified, because anyone with the token can send any name. */
   readonly declaredHost: string | null;
   readonly token: PresentedToken;
 }
 
 /**
- * `heartbeat`: also accepts the previous incarnation, so that the host can fetch its new token.
- * `probe`: the hub tests which tokens it accepts, ignoring auth method rules and issuers.
+ * What a request is for.
+ *
+ * - `request`: any ordinary request.
+ * - `heartbeat`: the host's previous incarnation is also accepted, so that the host can fetch its new token.
+ * - `probe`: the hub tests which tokens it accepts. Rules that deny auth methods are ignored, and so are the
+ *   restrictions in `verifySharedToken`.
  */
 type Purpose = 'request' | 'heartbeat' | 'probe';
 
 export interface AuthHub extends CertificateHub {
-  /** `authenticate` is public, and programs for 0.3.0 pass a cache without the newer methods. */
+  /** Some methods are optional because `authenticate` is public, and programs written for 0.3.0 do not supply them. */
   readonly secrets: Omit<
     LiveSecrets,
     'leaked' | 'acceptedToken' | 'declaration' | 'isIssued' | 'policies' | 'cutovers' | 'stamp'
@@ -62,8 +78,11 @@ export interface AuthHub extends CertificateHub {
 }
 
 /**
- * Throws `unauthenticated` for invalid credentials, `unavailable` if the hub cannot verify them, and `host_mismatch` if
- * the token belongs to a different host than the request names.
+ * Returns the verified sender of a request, and counts the attempt in the metrics.
+ *
+ * Throws `unauthenticated` if the credentials are invalid or their auth method is denied. Throws `unavailable` if the
+ * hub cannot verify them, because its database is unreachable or damaged. Throws `host_mismatch` if a valid host token
+ * or certificate belongs to another host than the request specifies.
  */
 export async function authenticate(
   hub: AuthHub,
@@ -95,7 +114,8 @@ export async function authenticate(
 }
 
 /**
- * Call after reading the body, which can be slow. Throws `unauthenticated` if the sender lost access in the meantime.
+ * Throws `unauthenticated` if the sender has lost access since `authenticate`. It checks only the caches. Call it after
+ * reading the body, which the sender can delay.
  */
 export function assertStillAccepted(hub: AuthHub, sender: Sender, nowMs = hub.clock.now()): void {
   if (!isStillValid(hub, sender, nowMs) || verdictOf(hub, sender, 'request') !== 'accepted') {
@@ -103,11 +123,12 @@ export function assertStillAccepted(hub: AuthHub, sender: Sender, nowMs = hub.cl
   }
 }
 
-/** The cache may accept requests only for a limited time after its last sync with the database. */
+/** Returns whether the caches were synchronized with the database recently enough to accept requests on their own. */
 export function isCacheFresh({ registry, secrets, clock }: AuthHub): boolean {
   return clock.monotonic() - Math.min(registry.asNewAtMs, secrets.asNewAtMs) < limits.cachedAcceptanceMs;
 }
 
+/** Brings the caches up to date with the database. Throws `unavailable` if that fails. */
 async function askDatabase(hub: AuthHub): Promise<void> {
   await catchUp(hub).catch(throwUnavailable);
 }
@@ -116,10 +137,13 @@ function throwUnavailable(cause: unknown): never {
   throw new RollcallError('unavailable', { because: 'store_unreadable' }, { cause });
 }
 
-/** Corrupt data results in `unavailable` instead of a refusal, because the credential may be valid. */
+/**
+ * Throws `unavailable` if data needed to verify the claim is corrupt. A refusal would be wrong, because the credential
+ * may be valid.
+ */
 function assertReadable(hub: AuthHub, claim: Claim, purpose: Purpose): void {
   if (claim.kind === 'certificate') return;
-  // An invalid shared token gets the same response regardless of the host it names.
+  // An invalid shared token must get the same response whichever host the request specifies.
   if (claim.kind === 'shared' && verifySharedToken(hub, claim.token, purpose) === undefined) return;
   const entry = findEntry(hub, claim);
   if (claim.kind !== 'shared') {
@@ -135,6 +159,7 @@ function assertReadable(hub: AuthHub, claim: Claim, purpose: Purpose): void {
   }
 }
 
+/** Like `assertReadable`, for the data needed to verify a client certificate. */
 function assertCertificateReadable(hub: AuthHub, presented: Presented): void {
   if (presented === 'unreadable') throw new RollcallError('unavailable', { because: 'store_unreadable' });
   if (presented === null) return;
@@ -145,7 +170,10 @@ function assertCertificateReadable(hub: AuthHub, presented: Presented): void {
   }
 }
 
-/** Ignores a certificate that the hub does not accept, so that it cannot lock out a host whose token is enough. */
+/**
+ * Returns the sender according to the caches, or `undefined` if the request is not accepted. A certificate that the hub
+ * does not accept is ignored, so that it cannot lock out a host whose token is sufficient.
+ */
 function verify(hub: AuthHub, claim: Claim, certificate: PeerCertificate | null, purpose: Purpose): Sender | undefined {
   const entry = certificate === null ? undefined : hub.registry.get(certificate.host);
   const isMtls = isCertificateValid(hub, certificate) && evaluateAuthMethod(hub, 'mtls', entry, purpose) === 'accepted';
@@ -157,7 +185,10 @@ function verify(hub: AuthHub, claim: Claim, certificate: PeerCertificate | null,
   return sender.entry === entry ? { ...sender, certificate } : sender;
 }
 
-/** Tokens that come with a certificate must be valid too, because rotations take them as proof. */
+/**
+ * Returns the host for a valid certificate, or `undefined` if a token in the same request is not acceptable. Such
+ * tokens are verified too, because rotations treat them as proof that the host has a version.
+ */
 function verifyMtls(
   hub: AuthHub,
   claim: Claim,
@@ -175,6 +206,7 @@ function verifyMtls(
   return tokens && { authMethod: 'mtls', certificate, entry, version: null, hostToken: null, incarnation, tokens };
 }
 
+/** Verifies the tokens in a claim, without applying the rules for auth methods. Returns `undefined` on failure. */
 function verifyCredentials(hub: AuthHub, claim: Claim, purpose: Purpose = 'request'): Sender | undefined {
   if (claim.kind === 'certificate') return undefined;
   if (claim.kind === 'shared') {
@@ -192,6 +224,7 @@ const NO_TOKENS: readonly PresentedToken[] = [];
 /** A placeholder, so that unknown hosts take the same code path as known ones. */
 const UNKNOWN: HostEntry = { ...createEntry(''), status: 'evicted' };
 
+/** Verifies a derived host token for an active host, in its current incarnation or its still valid previous one. */
 function verifyDerived(hub: AuthHub, claim: Claim & { kind: 'derived' }): AuthenticatedHost | undefined {
   const entry = findEntry(hub, claim) ?? UNKNOWN;
   for (const incarnation of [entry.incarnation, entry.incarnation - 1]) {
@@ -218,6 +251,7 @@ function verifyIncarnation(
   return orRefused(() => secrets.verifyBearer(host, Math.max(incarnation, 1), bearer))?.version;
 }
 
+/** Returns whether this is the host's current incarnation, or its previous one during the grace period. */
 function isLiveIncarnation({ clock }: AuthHub, entry: HostEntry, incarnation: number): boolean {
   if (incarnation === entry.incarnation) return true;
   const untilMs = entry.formerIncarnationUntil;
@@ -246,9 +280,12 @@ function digestOf({ vault }: AuthHub, bearer: string): string {
 }
 
 /**
- * Every token must be accepted and belong to a different secret. Unknown tokens are ignored: a hub restored from a
- * backup does not know newer tokens, and must not refuse their hosts. An issued credential never causes a refusal, which
- * would confirm a guess.
+ * Verifies the shared tokens that a host sends besides its own credential, and returns the accepted ones. Returns
+ * `undefined`, which refuses the request, if a known token is not accepted or two tokens belong to the same secret.
+ *
+ * Unknown tokens are ignored, because a hub that was restored from a backup does not know newer tokens and must not
+ * refuse their hosts. A credential that another system checks, such as a database login, never causes a refusal, which
+ * would confirm a guess. It is returned only if it is assigned to the host.
  */
 function verifyTokens(
   hub: AuthHub,
@@ -270,8 +307,10 @@ function verifyTokens(
 }
 
 /**
- * Another system knows an issued credential or a vendor's key, and a short fixed value stays guessable. So none of them
- * shows that a caller belongs to the fleet.
+ * Returns the secret and version of a shared token, or `undefined` if the token cannot authenticate a caller.
+ *
+ * Except in a probe, that includes a credential from an issuer and a vendor's key, which another system also knows, and
+ * a fixed value that is short enough to guess. None of them shows that a caller belongs to the fleet.
  */
 function verifySharedToken(hub: AuthHub, presented: string, purpose: Purpose): PresentedToken | undefined {
   const token = verifyToken(hub, presented);
@@ -286,6 +325,7 @@ function verifyToken({ secrets }: AuthHub, presented: string): PresentedToken | 
   return orRefused(() => secrets.verifyToken(presented));
 }
 
+/** Returns the result of `verify`, or `undefined` if it throws `unauthenticated`. */
 function orRefused<T>(verify: () => T): T | undefined {
   try {
     return verify();
@@ -306,6 +346,7 @@ function isStillValid(hub: AuthHub, sender: Sender, nowMs: number): boolean {
   return isLiveIncarnation(hub, entry, incarnation) && secrets.isAccepted(MASTER, version);
 }
 
+/** Returns whether the fleet's and the host's rules allow the sender's auth method. */
 function verdictOf(hub: AuthHub, sender: Sender, purpose: Purpose): AuthMethodVerdict {
   if (sender.authMethod !== 'shared-token') return evaluateAuthMethod(hub, sender.authMethod, sender.entry, purpose);
   const { declaredHost } = sender;
@@ -323,20 +364,29 @@ function evaluateAuthMethod(
   return decideAuthMethod(authMethod, registry.fleetAuthMethods, entry?.authMethods ?? noPolicy);
 }
 
-/** The host that a request names, or that its random host token belongs to. */
+/**
+ * Returns the host that a random host token belongs to or, for any other claim, the host that the request specifies.
+ * Returns `undefined` if there is none. It does not authenticate the request.
+ */
 export function findEntry(hub: AuthHub, claim: Claim): HostEntry | undefined {
   if (claim.kind === 'random') return hub.registry.findByHostToken(digestOf(hub, claim.bearer));
   return claim.host === null ? undefined : hub.registry.get(claim.host);
 }
 
-// Just after a start, the hosts that a request concerns may not be in memory yet.
+// Just after the hub has started, the hosts that a request concerns may not be in memory yet.
 
-/** A host's own rules can deny the shared token, so even that token needs the host that the request names. */
+/**
+ * Returns whether the hosts that a request concerns are in memory. Even a shared token needs the host that the request
+ * specifies, because that host's own rules can deny shared tokens.
+ */
 function areHostsLoaded(registry: AuthHub['registry'], claim: Claim, certificate: PeerCertificate | null): boolean {
   return registry.isLoaded || hostsOf(claim, certificate).every((id) => registry.get(id) !== undefined);
 }
 
-/** The database cannot find a host by its random token, so a request that names no host waits for all. */
+/**
+ * Loads the hosts that a request concerns. A random token without a host name has to wait until all hosts are loaded,
+ * because the database cannot look up a host by its token.
+ */
 function loadHosts(registry: AuthHub['registry'], claim: Claim, certificate: PeerCertificate | null): Promise<void> {
   if (claim.kind === 'random' && claim.host === null) return registry.loadAll();
   return registry.load(hostsOf(claim, certificate));

@@ -1,4 +1,8 @@
-/** Random host tokens in the database and in memory. Only their keyed digests are stored. */
+/**
+ * Stores random host tokens, each of which authenticates one host, in the database and in an in-memory index. Only
+ * keyed digests are stored, never the tokens. Each row has a MAC, and a row that fails that check is `unreadable`. A
+ * host's incarnation is a counter that invalidates its earlier credentials when it increases.
+ */
 
 import { upsertRows } from '../../database/batches.ts';
 import { everyHost } from '../../database/host-filter.ts';
@@ -13,22 +17,25 @@ export interface HostTokenRecord {
   readonly host: string;
   /** The token is valid only in this incarnation of the host. */
   readonly incarnation: number;
-  /** Keyed, so that an attacker with a copy of the database cannot search for a token. */
+  /** A keyed digest of the token, so that an attacker with a copy of the database cannot test guesses. */
   readonly digest: Uint8Array;
   readonly issuedAtMs: number;
   readonly seenAtMs: number | null;
-  /** `false`: the token is no longer valid. It is kept because it shows that the host had its own credential. */
+  /**
+   * Whether the token is still valid. A revoked token is kept because it shows that the host had its own credential.
+   */
   readonly isLive: boolean;
 }
 
+/** A row of the table `host_tokens`, which may be damaged. */
 export interface StoredHostToken {
   readonly host: string;
-  /** From the row, which may be damaged. */
+  /** The digest as found in the row. It is not verified, and is available even if `token` is `unreadable`. */
   readonly digest: Uint8Array;
   readonly token: Readable<HostTokenRecord>;
 }
 
-/** All tokens of one host, oldest first. */
+/** Returns all tokens of one host, oldest first, including revoked and damaged ones. */
 export async function findHostTokens(db: Db, vault: Vault, host: string): Promise<StoredHostToken[]> {
   const rows = await db
     .selectFrom('host_tokens')
@@ -40,7 +47,7 @@ export async function findHostTokens(db: Db, vault: Vault, host: string): Promis
   return rows.map((row) => open(vault, row));
 }
 
-/** The tokens of all hosts, by host. */
+/** Returns the tokens of all hosts that match `filter`, grouped by host and oldest first. */
 export async function listHostTokens(
   db: Db,
   vault: Vault,
@@ -56,6 +63,7 @@ export async function listHostTokens(
   return byHost;
 }
 
+/** Inserts a token, or replaces the token with the same host and id. */
 export async function writeHostToken(tx: Tx, vault: Vault, token: HostTokenRecord): Promise<void> {
   const row = sealRow<HostTokensTable>(vault, 'host_tokens', {
     id: token.id,
@@ -69,6 +77,7 @@ export async function writeHostToken(tx: Tx, vault: Vault, token: HostTokenRecor
   await upsertRows(tx, 'host_tokens', ['host', 'id'], [row]);
 }
 
+/** Deletes one token of a host. It does nothing if the token does not exist. */
 export async function deleteHostToken(tx: Tx, host: string, id: string): Promise<void> {
   await tx.deleteFrom('host_tokens').where('host', '=', host).where('id', '=', id).execute();
 }
@@ -95,13 +104,13 @@ function open(vault: Vault, stored: HostTokensTable): StoredHostToken {
   return { host: stored.host, digest, token };
 }
 
-/** Random host tokens in memory, and an index to find the host of a token. */
+/** A valid random host token, as the hub keeps it in memory. */
 export interface HostTokenEntry {
   readonly id: string;
-  /** The key in the index. */
+  /** The digest as a string from `keyOf`, which is the key in the index. */
   readonly digest: string;
   readonly issuedAtMs: number;
-  /** When the host first used the token; `null`: never. */
+  /** When the host first used the token, or `null` if it never has. */
   readonly seenAtMs: number | null;
 }
 
@@ -115,7 +124,11 @@ interface TokenOwner {
 
 const NONE: readonly HostTokenEntry[] = [];
 
-/** Tokens of other incarnations are invalid. */
+/**
+ * Updates a host's in-memory entry from its stored tokens. Only readable, unrevoked tokens of the host's current
+ * incarnation become valid. It also records whether all rows were readable, and whether the host has used any token of
+ * this incarnation, even a revoked one.
+ */
 export function applyHostTokens(entry: TokenOwner, stored: readonly StoredHostToken[]): void {
   const readable = stored.flatMap(({ token }) => (token === 'unreadable' ? [] : [token]));
   const current = readable.filter(({ incarnation }) => incarnation === entry.incarnation);
@@ -138,6 +151,7 @@ interface HostTokenIndex<Entry> {
   find(digest: string): Entry | undefined;
 }
 
+/** Returns an empty index that finds a host by the digest of one of its stored tokens, valid or not. */
 export function createHostTokenIndex<Entry>(): HostTokenIndex<Entry> {
   const byDigest = new Map<string, { readonly host: string; readonly entry: Entry }>();
   const keysOf = new Map<string, readonly string[]>();

@@ -67,7 +67,7 @@ describe('without triggers', () => {
     expect((await post('/v1/hosts', { host: 'web-3' }, token)).outcome).toContain('token invalid');
   });
 
-  it('the check of the trust record names the missing triggers', async () => {
+  it('the check of the trust record lists the missing triggers', async () => {
     const certificate = { hasEnded: false, isLate: false };
     const checks = await createSelfChecks(hub, { areJobsAlive: () => true, certificate })();
     const hint = expect.stringContaining('hosts_insert_is_a_change');

@@ -1,4 +1,8 @@
-/** Registers the routes for operators. Each handler gets the operator who sent the request. */
+/**
+ * Registers the HTTP routes for operators, the people and programs that administer the hub. It wraps each handler with
+ * what all those routes need: authentication, the limits of a scoped token, a shared cache for reads, and the
+ * confirmation of revocations.
+ */
 import { parseHostId } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { type AnswerOf, type Route, routes } from '@rollcall/protocol';
@@ -14,13 +18,15 @@ import type { Operator } from './operators.ts';
 import { answerInScope } from './scope.ts';
 
 interface OperatorCall<R extends Route> extends Call<R> {
+  /** The authenticated operator who sent the request. */
   readonly actor: Operator;
-  /** The parameter `:host`, parsed; throws `malformed_host_id`. */
+  /** The parsed `:host` parameter. Reading it throws `malformed_host_id` if it is invalid. */
   readonly host: string;
   /** The raw `:id` or `:name` parameter. */
   readonly name: string;
 }
 
+/** Registers one route with its handler. */
 export type OperatorRegister = <R extends Route>(
   route: R,
   handler: (call: OperatorCall<R>) => Promise<AnswerOf<R>>,
@@ -28,15 +34,20 @@ export type OperatorRegister = <R extends Route>(
 ) => void;
 
 interface RouteOptions<R extends Route> {
-  /** For a route that revokes something: how to check the outcome. */
+  /**
+   * For a route that revokes something, prepares the check that the revocation took effect. See `confirmRevocation`.
+   */
   readonly expect?: (call: OperatorCall<R>) => Expectation<AnswerOf<R>>;
-  /** The route also works while the hub waits for `hub accept-restore`. */
+  /** Whether the route may make changes while a restored hub waits for `hub accept-restore`. */
   readonly isOpenDuringRestore?: boolean;
-  /** The route writes only an audit record, so cached hosts and responses stay valid. */
+  /** Set this if the route writes only an audit record, so that cached hosts and responses stay valid. */
   readonly keepsCaches?: boolean;
 }
 
-/** A control plane checks its cache against one host, and the dashboard reads the others once after each change. */
+/**
+ * The reads that bypass the response cache. A control plane (the user's own management server) uses `showHost` to check
+ * its own cache, and the dashboard reads the others only once after each change, so they must be current.
+ */
 const uncached = new Set([
   routes.showHost.path,
   routes.fleet.path,
@@ -46,8 +57,14 @@ const uncached = new Set([
 ]);
 
 /**
- * In a large fleet, concurrent readers share one serialized response, because serializing it for each would delay
- * heartbeats. While the hub waits for `hub accept-restore`, it rejects changes unless their route is open.
+ * Returns the function that registers operator routes. Each request is first authenticated for the role that its route
+ * needs.
+ *
+ * - GET responses are cached briefly and shared between concurrent readers, because in a large fleet serializing a
+ *   response for each reader would delay heartbeats.
+ * - A change checks again that the operator is not revoked. Afterward it reloads the affected data and empties the
+ *   response cache, unless the route sets `keepsCaches` or is open to viewers.
+ * - While the hub waits for `hub accept-restore`, changes are rejected unless the route sets `isOpenDuringRestore`.
  */
 export function createOperatorRegister(
   app: FastifyInstance,
@@ -73,7 +90,8 @@ export function createOperatorRegister(
       return scope === undefined ? handle() : answerInScope(hub, scope, route, call, handle);
     };
     const change = async (call: Call<typeof route>) => {
-      // The sender decides how long the body takes. `appendAudits` checks once more, under the write lock.
+      // The operator may have been revoked while the body was arriving, which the sender can delay. `appendAudits`
+      // checks once more, under the write lock.
       await actors.get(call.request)?.assertStillAccepted?.(hub.db);
       if (keepsCaches) return answer(call);
       try {
@@ -90,7 +108,7 @@ export function createOperatorRegister(
         if (route.auth !== 'viewer') await reread(hub, scope);
         return result;
       } finally {
-        // A viewer can only create links, and must not be able to empty the cache.
+        // A viewer's only change is to create a sign-in link, and a viewer must not be able to empty the cache.
         if (route.auth !== 'viewer') reads.forget();
       }
     };
@@ -108,7 +126,8 @@ export function createOperatorRegister(
     register(app, route, route.method === 'GET' ? read : change, {
       onRequest: async (request) => {
         actors.set(request, await identify(request, route.auth));
-        // The operator's last request may have gone to another replica. Status must also work without the database.
+        // The operator's last request may have gone to another replica, so catch up first. Ignore a failure, because
+        // the status must also be available without the database.
         if (replicas.others().length > 0) await catchUp(hub).catch(() => undefined);
         if (route.method !== 'GET' && !isOpenDuringRestore) trust.assertConfirmed();
       },
@@ -116,20 +135,23 @@ export function createOperatorRegister(
   };
 }
 
-/** The host that a request names, or else `EVERY_HOST`. */
+/** Returns the host that a request specifies in its path or body, or else `EVERY_HOST`. */
 function scopeOf({ params, body }: Pick<Call<Route>, 'params'> & { readonly body: unknown }): string {
   const host = params['host'] ?? (body as { readonly host?: unknown } | undefined)?.host;
   return typeof host === 'string' ? parseHostId(host) : EVERY_HOST;
 }
 
-/** Each running search takes a turn between two heartbeats. The returned function throws `too_many_requests`. */
+/**
+ * Returns a function that runs a search (a read on a route with query parameters), or throws `too_many_requests` if the
+ * operator already has too many running. Each running search uses time between heartbeats.
+ */
 function createSearchLimit() {
   const running = new Set<{ readonly name: string }>();
   return async <T>({ id: name, authMethod }: Operator, search: () => Promise<T>): Promise<T> => {
-    // Whoever can open the socket can also stop the hub.
+    // The Unix socket has no limit, because whoever can open it can also stop the hub.
     if (authMethod === 'unix-socket') return search();
-    const own = [...running].filter((other) => other.name === name);
-    if (own.length >= limits.searchesPerOperator) throw tooMany(limits.sharedReadMs);
+    const operatorSearches = [...running].filter((other) => other.name === name);
+    if (operatorSearches.length >= limits.searchesPerOperator) throw tooMany(limits.sharedReadMs);
     const entry = { name };
     running.add(entry);
     return search().finally(() => running.delete(entry));

@@ -162,7 +162,7 @@ it('cannot undo a ban, or the eviction of another operator, by removing the host
   }
 });
 
-it('refuses limits that would not hold', async () => {
+it('refuses limits that could not be enforced', async () => {
   expect(await codeOf(addOperator(hub, 'a', 'admin', operator, scope))).toBe('usage');
   expect(await codeOf(addOperator(hub, 'a', 'operator', operator, { pools: [], secrets: ['master'] }))).toBe(
     'secret_unknown',

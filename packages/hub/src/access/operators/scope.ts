@@ -1,6 +1,9 @@
 /**
- * What an operator token may do if it is limited to pools and secrets. A route without a rule here is refused. The role
- * applies too. No rule may let the operator act as a host that has other secrets, or change who is in a pool.
+ * Enforces the scope of an operator token that is limited to certain pools (named groups of hosts) and secrets. Each
+ * route that such a token may use has a rule here, and all other routes are refused. The operator's role applies in
+ * addition.
+ *
+ * No rule may let the operator act as a host that has other secrets, or change which hosts are in a pool.
  */
 import { RollcallError } from '@rollcall/core/errors';
 import { ALL_HOSTS, POOL_PREFIX, poolNamedBy } from '@rollcall/core/keys';
@@ -22,8 +25,9 @@ import { findRotation } from '../../secrets/rotation/rotations.ts';
 type Request<R extends Route> = Pick<Call<R>, 'params' | 'body' | 'query'>;
 
 interface Rule<R extends Route> {
+  /** Returns whether the request is within the scope. */
   allows(scope: OperatorScope, call: Request<R>, hub: Basics): boolean | Promise<boolean>;
-  /** Removes what is out of scope from the answer. */
+  /** Returns the answer without the parts that are out of scope. */
   narrow?(scope: OperatorScope, answer: AnswerOf<R>): AnswerOf<R>;
 }
 
@@ -33,6 +37,7 @@ const always = { allows: () => true };
 const ownPool: Check = { allows: ({ pools }, { params }) => pools.includes(params['name'] ?? '') };
 const ownSecret: Check = { allows: ({ secrets }, { params }) => secrets.includes(params['name'] ?? '') };
 const ownHost: Check = { allows: (scope, { params }, hub) => isInPools(hub, scope, params['host'] ?? '') };
+/** `:id` is the id of a rotation or the name of a secret. */
 const ownRotation: Check = {
   async allows({ secrets }, { params: { id = '' } }, { db, vault }) {
     return secrets.includes((await findRotation(db, vault, id))?.secret ?? id);
@@ -42,7 +47,7 @@ const ownSecretInBody = {
   allows: ({ secrets }: OperatorScope, { body }: { readonly body: { readonly secret: string } }) =>
     secrets.includes(body.secret),
 };
-/** The handler selects the hosts with `poolFilter`. */
+/** Without a pool in the query, the handler limits the hosts to the scope with `poolFilter`. */
 const ownPoolInQuery = {
   allows: ({ pools }: OperatorScope, { query }: { readonly query: { readonly pool?: string } }) =>
     query.pool === undefined || pools.includes(query.pool),
@@ -57,15 +62,16 @@ function ownCalendar({ secrets }: OperatorScope, all: Calendar): Calendar {
 const rules: { readonly [Name in RouteName]?: Rule<(typeof routes)[Name]> } = {
   openApi: always,
   changes: always,
-  // The session has the limits of the token that created its link.
+  // A dashboard session inherits the scope of the token that created its link.
   createSignInLink: always,
-  // Commands need the hub's time. The details of checks may name any host or secret.
+  // Commands need the hub's time from its status. The details of checks are removed, because they may mention any host
+  // or secret.
   hubStatus: {
     ...always,
     narrow: (_, status) => ({ ...status, checks: status.checks.map((check) => ({ ...check, detail: '' })) }),
   },
 
-  // The handlers read only what is in scope, and check each change by the rule of its own route.
+  // These handlers read only what is in scope, and check each change by the rule of the route that would make it.
   exportSetup: always,
   planSetup: always,
   applySetup: always,
@@ -84,7 +90,7 @@ const rules: { readonly [Name in RouteName]?: Rule<(typeof routes)[Name]> } = {
       Object.keys(call.body).every((key) => key === 'revokeTokens') && ownPool.allows(scope, call, hub),
   },
   issuePoolToken: {
-    // Whoever has the token can join, and receives every secret of the pool.
+    // Whoever has a pool token can join and receive every secret of the pool, so all of them must be in scope.
     async allows({ pools, secrets }, { params: { name = '' } }, { db, vault }) {
       return (
         pools.includes(name) &&
@@ -105,7 +111,7 @@ const rules: { readonly [Name in RouteName]?: Rule<(typeof routes)[Name]> } = {
   reclaimHost: ownHost,
   issueSignOn: ownHost,
 
-  // The handler selects the secrets, so that it plans no others.
+  // The handler itself selects the secrets in scope, so that it computes no plans for the others.
   listSummaries: always,
   listSecrets: {
     ...always,
@@ -134,7 +140,7 @@ const rules: { readonly [Name in RouteName]?: Rule<(typeof routes)[Name]> } = {
   changeParticipants: {
     async allows(scope, call, hub) {
       for (const participant of [...(call.body.add ?? []), ...(call.body.remove ?? [])]) {
-        // A member may have the id `all`, which here means every host.
+        // A member of a pool may have the id `all`, but here that word means every host.
         if (participant === ALL_HOSTS || !(await isInPools(hub, scope, participant))) return false;
       }
       return ownSecret.allows(scope, call, hub);
@@ -156,7 +162,7 @@ const rules: { readonly [Name in RouteName]?: Rule<(typeof routes)[Name]> } = {
   excludeRotation: ownRotation,
   setDeadline: ownRotation,
 
-  // A policy lets the hub do only what the operator may do by hand.
+  // A policy only lets the hub do automatically what the operator may do by hand.
   showPolicy: ownSecret,
   changePolicy: ownSecret,
   listSchedules: { ...always, narrow: ownCalendar },
@@ -173,13 +179,19 @@ const byRoute = new Map(
   }),
 );
 
-/** Call when identifying the operator, so that this also covers routes that are registered in another way, such as streams. */
+/**
+ * Throws `out_of_scope` if the operator has a scope and the request's route has no rule. Call it when identifying the
+ * operator, so that it also covers routes that are registered in another way, such as streams.
+ */
 export function assertRouteInScope(scope: OperatorScope | undefined, request: FastifyRequest): void {
   if (scope !== undefined && !byRoute.has(`${request.method} ${request.routeOptions.url}`))
     throw new RollcallError('out_of_scope');
 }
 
-/** Throws `out_of_scope`, whether or not the thing that the request names exists. */
+/**
+ * Checks a request against the rule of its route, calls `answer`, and returns the result without what is out of scope.
+ * Throws `out_of_scope` if the rule refuses the request, whether or not the requested object exists.
+ */
 export async function answerInScope<R extends Route>(
   hub: Basics,
   scope: OperatorScope,
@@ -193,7 +205,10 @@ export async function answerInScope<R extends Route>(
   return (rule.narrow?.(scope, whole) ?? whole) as AnswerOf<R>;
 }
 
-/** The pools whose hosts a list shows; `undefined` for all hosts. Throws `pool_unknown`. */
+/**
+ * Returns the pools whose hosts a list shows: the pool `name` if given, or else the pools of the scope. `undefined`
+ * means all hosts. Throws `pool_unknown` for an unknown `name`, but does not check that `name` is in scope.
+ */
 export function poolFilter(
   { registry }: Caches,
   scope: OperatorScope | undefined,
@@ -204,6 +219,7 @@ export function poolFilter(
   return [name];
 }
 
+/** Returns whether a pool is in the scope, or a host belongs to such a pool. */
 async function isInPools({ db, vault }: Basics, { pools }: OperatorScope, hostOrPool: string): Promise<boolean> {
   const named = poolNamedBy(hostOrPool);
   if (named !== undefined) return pools.includes(named);

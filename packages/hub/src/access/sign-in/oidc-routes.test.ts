@@ -122,7 +122,7 @@ it.each([
   ]);
 });
 
-it('a person without a mapped group is refused, and the audit log says so', async () => {
+it('a user without a mapped group is refused, and the audit log says so', async () => {
   expect(await finish(await authorize('eve'))).toBe('/#sign-in-error=oidc_no_role');
   expect((await auditOf(hub)).at(-1)).toBe('session.signed_in oidc:eve@example.org refused');
 });

@@ -1,6 +1,10 @@
 /**
- * Sign-in with OpenID Connect: the authorization code flow with PKCE, which ends in a one-time link. The attempt is in an
- * encrypted cookie, so any replica can finish it, and anonymous requests write nothing.
+ * The routes for signing in to the dashboard with OpenID Connect, using the authorization code flow with PKCE.
+ *
+ * 1. `startOidc` stores the attempt (state, nonce and code verifier) in an encrypted cookie, and redirects to the
+ *    provider. Because of the cookie, any hub replica can finish the attempt, and anonymous requests write nothing.
+ * 2. `finishOidc` redeems the code, maps the user's claims to the highest matching role, and redirects to a one-time
+ *    sign-in link (see `sign-in.ts`). A user without a role is refused, and the audit log records that.
  */
 import { decodeBase64url, encodeBase64url, utf8 } from '@rollcall/core/bytes';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
@@ -28,15 +32,23 @@ interface StoredAttempt extends OidcAttempt {
   readonly expiresAtMs: number;
 }
 
-/** Browsers do not send a `Strict` cookie with the provider's redirect. */
+/** The cookie is `Lax`, because browsers do not send a `Strict` cookie with the provider's redirect. */
 const attemptCookie = defineCookie('oidc', 'Lax', limits.oidcAttemptMs);
+/** The context to which the cookie's encryption is bound, so that no other encrypted value can replace it. */
 const PLACE = { table: 'cookies', row: 'oidc', column: 'attempt' };
 
+/**
+ * Registers the two sign-in routes, and the route that says whether OpenID Connect is offered. If `oidc` is
+ * `undefined`, the sign-in routes respond with `not_found`.
+ */
 export function registerOidcRoutes(app: FastifyInstance, hub: Using<'listeners'>, oidc: OidcSignIn | undefined): void {
   const limit = createAnonymousLimit(oidcRates);
   const limitLinks = createLinkLimit(hub);
 
-  /** The browser navigates to these routes, so the page shows their errors. */
+  /**
+   * Registers a rate-limited route that redirects to the URL that `to` returns. The browser navigates to these routes,
+   * so a failed sign-in redirects to the dashboard, which shows the error.
+   */
   const redirect = (
     route: Route,
     to: (oidc: OidcSignIn, request: FastifyRequest, reply: FastifyReply) => Promise<string>,
@@ -85,13 +97,18 @@ export function registerOidcRoutes(app: FastifyInstance, hub: Using<'listeners'>
   });
 }
 
-/** The listener accepts every loopback address, and so do some providers. Another account may listen on one of them. */
+/**
+ * Returns the redirect URI. Throws `oidc_failed` unless the request came to the origin of the configured dashboard URL.
+ * The hub accepts every loopback address, and so do some providers, but another local account may be listening on one
+ * of them and would receive the code.
+ */
 function callbackOf({ dashboardUrl = '' }: Using<'listeners'>, { dashboardOrigin }: FastifyRequest): string {
   if (dashboardOrigin !== URL.parse(dashboardUrl)?.origin)
     throw new RollcallError('oidc_failed', { reason: 'other_url' });
   return `${dashboardOrigin}${routes.finishOidc.path}`;
 }
 
+/** Returns the attempt from the request's cookie. Throws `oidc_failed` if it is missing, invalid or expired. */
 function readAttempt({ vault, clock }: Basics, request: FastifyRequest): OidcAttempt {
   const sealed = decodeBase64url(attemptCookie.read(request) ?? '') ?? new Uint8Array();
   const opened = readOrUnreadable(() => vault.decrypt(PLACE, sealed));

@@ -1,10 +1,16 @@
-/** Some routes that are open to sessions can do more than the dashboard offers, depending on their body. */
+/**
+ * Restricts the request bodies that a dashboard session may send. The routes that start a rotation or a rehearsal, or
+ * change a policy, can do more than the dashboard offers. A browser session is limited to what the dashboard offers.
+ */
 import { RollcallError } from '@rollcall/core/errors';
 import { sessionMayChangePolicy, sessionMayRehearse, sessionMayStart } from '@rollcall/core/internal/session-changes';
 import { type BodyOf, routes } from '@rollcall/protocol';
 import type { FastifyRequest } from 'fastify';
 
-/** Call this after the body has passed its schema. Throws `session_not_allowed`. */
+/**
+ * Throws `session_not_allowed` if the body of a session's POST request asks for more than the dashboard offers. Other
+ * routes are not restricted here. Call it after the body has been validated against its schema.
+ */
 export function assertBodyOffered(request: FastifyRequest): void {
   if (request.method === 'POST' && !isOffered(request)) throw new RollcallError('session_not_allowed');
 }

@@ -1,4 +1,8 @@
-/** Creates one-time links to the dashboard, exchanges them for sessions, and ends sessions. */
+/**
+ * Manages sign-in to the dashboard. An operator first obtains a short-lived, one-time link. The browser exchanges the
+ * link's code for a session, which lasts until it expires, the user signs out, or an operator revokes it. Links and
+ * sessions are stored only as digests, and every step is recorded in the audit log.
+ */
 import { encodeBase64url } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
@@ -31,7 +35,11 @@ export interface SignedIn {
   readonly csrfToken: string;
 }
 
-/** Throws `role_too_low` for a role above the creator's. */
+/**
+ * Creates a one-time sign-in link for `creator`, and returns its code and expiry. It also deletes expired links and
+ * sessions. Throws `role_too_low` if `role` is above the creator's, and refuses while a restored hub waits for `hub
+ * accept-restore`.
+ */
 export async function createLink(
   hub: Caches,
   creator: Operator,
@@ -54,19 +62,26 @@ export async function createLink(
       epoch: await readEpoch(tx, hub.vault),
       expires_at: expiresAtMs,
     });
-    // The trust record must see the link now, to notice when it is used.
+    // The trust record, which keeps a restored database from reviving used links, must see the link now in order to
+    // notice when it is used.
     await recordChange(tx);
     await record(hub, tx, 'session.link_created', creator, { ...details, role });
   });
   return { code, expiresAt: toTime(expiresAtMs) };
 }
 
-/** Throws `sign_in_refused`, whether the link is unknown, used or expired. `held`: what the browser has already. */
+/**
+ * Exchanges a link's code for a session with the link's role, and deletes the link. `from` is the client's address, for
+ * the audit log. `held` is the session that the browser already has, if any.
+ *
+ * Throws `sign_in_refused` if the link is unknown, used or expired, without saying which. Throws `already_signed_in` if
+ * the browser has a valid session of another operator.
+ */
 export async function signIn(hub: Caches, code: string, from: string, held?: SessionSecret): Promise<SignedIn> {
   // Anyone can send a code, so a wrong one must not take the write lock.
   const offered = await findSession(hub, hub.db, ['link', code]);
   if (offered === undefined) throw new RollcallError('sign_in_refused');
-  // Any site can send the browser to a link, which must not swap one person's session for another's.
+  // Any website can send the browser to a link, which must not replace one operator's session with another's.
   const current = held && (await findSession(hub, hub.db, held));
   if (current !== undefined && current.name !== offered.name) throw new RollcallError('already_signed_in');
   const cookie = createSecret(hub);
@@ -89,6 +104,7 @@ export async function signIn(hub: Caches, code: string, from: string, held?: Ses
   });
 }
 
+/** Deletes this session. Returns the number of sessions deleted, which is 0 if it no longer existed. */
 export function signOut(hub: Caches, session: SessionRecord): Promise<{ ended: number }> {
   return commitChange(hub, async (tx) => {
     const rows = await tx.deleteFrom('sessions').where('digest', '=', session.digest).returning('kind').execute();
@@ -97,7 +113,7 @@ export function signOut(hub: Caches, session: SessionRecord): Promise<{ ended: n
   });
 }
 
-/** Ends the sessions and links of `name`, or with `*` of everyone. */
+/** Revokes the sessions and links of the operator `name`, or of everyone for `*`. Returns how many were unexpired. */
 export function endSessions(hub: Caches, name: string, actor: Actor): Promise<{ ended: number }> {
   return commitChange(hub, async (tx) => {
     const all = tx.deleteFrom('sessions').returning('expires_at');

@@ -1,8 +1,14 @@
 /**
- * The format of backups and checkpoints. The first line is `rollcall-backup/1 FINGERPRINT SALT`. Frames follow, each a
- * 4-byte length and JSON that is compressed and encrypted: the header, pages of rows, and `null` as the end marker.
- * The key depends on the salt, and each frame is bound to its position. So frames cannot be dropped, moved or mixed.
- * With a KMS, the first line ends with the key-encryption key, encrypted for the recovery key.
+ * Writes and reads the file format of the hub's backups and checkpoints (the backups that the hub writes
+ * automatically).
+ *
+ * The first line is `rollcall-backup/1 FINGERPRINT SALT`. FINGERPRINT identifies the key-encryption key, which encrypts
+ * the hub's database. If a KMS protects that key, the line ends with a copy of it that is encrypted for the offline
+ * recovery key.
+ *
+ * Frames follow, each a 4-byte length and JSON that is compressed and encrypted: the header, pages of rows, and `null`
+ * as the end marker. The file's key depends on the salt, and each frame is bound to its offset, so frames cannot be
+ * dropped, moved or mixed between files without detection.
  */
 
 import { zstdCompressSync, zstdDecompressSync } from 'node:zlib';
@@ -16,12 +22,13 @@ import type { Page, Row } from '../../database/table-rows.ts';
 import { readOrUnreadable } from '../../database/trust-row.ts';
 import { createVault, type Place, type Vault } from '../../database/vault.ts';
 
-/** How far a database has advanced. */
+/** The counters that say how recent the state of a database is. */
 export interface Position {
   readonly schema: number;
   readonly epoch: number;
-  /** The numbers of the newest audit record and of the newest change. */
+  /** The sequence number of the newest audit record. */
   readonly audit: number;
+  /** The sequence number of the newest change. */
   readonly changes: number;
 }
 
@@ -35,14 +42,14 @@ interface BackupHeader {
 }
 
 export interface Backup extends BackupHeader {
-  /** Throws `backup_corrupt`, possibly after the last page. */
+  /** Yields the rows, page by page. It can throw `backup_corrupt` at any point, even after the last page. */
   pages(): AsyncIterable<Page>;
 }
 
 export interface BackupKeys {
   readonly vault: Vault;
   readonly random: Random;
-  /** The file that `vault` comes from. */
+  /** The key file from which `vault` was created. */
   readonly keyFile?: KeyFile | undefined;
 }
 
@@ -57,7 +64,10 @@ const FIRST_LINE_BYTES = 2_048;
 const LENGTH_BYTES = 4;
 const FRAME_MAX_BYTES = 2 ** 28;
 
-/** Reads the new file back before it replaces `file`. */
+/**
+ * Writes a backup, and returns its number of rows and bytes. It replaces `file` only after it has read the new file
+ * back and decrypted every frame, and throws `backup_corrupt` if that fails.
+ */
 export async function writeBackupFile(file: string, keys: BackupKeys, backup: Backup): Promise<BackupSize> {
   const salt = encodeHex(keys.random(16));
   const vault = fileVault(keys, salt);
@@ -89,9 +99,13 @@ export async function writeBackupFile(file: string, keys: BackupKeys, backup: Ba
   return size;
 }
 
-/** Throws `file_unreadable`, `backup_corrupt` or `kek_wrong`. */
+/**
+ * Reads the header of a backup, and returns a `Backup` that reads its pages on demand. Throws `file_unreadable`,
+ * `backup_corrupt`, or `kek_wrong` if the backup was written with another key-encryption key.
+ */
 export async function readBackupFile(file: string, keys: BackupKeys): Promise<Backup> {
-  // Other processes read the header of a checkpoint while a running hub replaces it.
+  // Read the first line and the header through one open file, because a running hub may replace a checkpoint while
+  // another process reads it.
   const { vault, header } = await withOpenFile(file, (opened) => readStart(opened, keys));
   const readPage = (at: number): Promise<Decoded<EncodedPage | null>> =>
     withOpenFile(file, (opened) => readValue(opened, vault, at));
@@ -129,11 +143,15 @@ async function readValue<T>(opened: OpenFile, vault: Vault, offset: number): Pro
   return { value: JSON.parse(zstdDecompressSync(compressed).toString()) as T, end };
 }
 
-/** `start`: the first bytes of a file. */
+/**
+ * Returns the key-encryption key as encrypted for the recovery key, given the first bytes of a backup. Returns
+ * `undefined` if the file is not a backup, or was written without a KMS.
+ */
 export function findRecoveryCopy(start: Buffer): string | undefined {
   return FIRST_LINE.exec(start.toString('latin1'))?.[3];
 }
 
+/** Decrypts the frame at `offset`, and returns its compressed content and the next offset. Throws `backup_corrupt`. */
 async function readFrame(opened: OpenFile, vault: Vault, offset: number) {
   const prefix = await opened.read(offset, LENGTH_BYTES);
   const length = prefix.length === LENGTH_BYTES ? prefix.readUInt32BE() : 0;
@@ -144,11 +162,14 @@ async function readFrame(opened: OpenFile, vault: Vault, offset: number) {
   return { compressed, end: offset + LENGTH_BYTES + length };
 }
 
-/** Each file has its own key, so that years of checkpoints stay within the limit of random AES-GCM nonces. */
+/**
+ * Derives a separate key for each file, so that years of checkpoints stay within the limit on random AES-GCM nonces.
+ */
 function fileVault({ vault, random }: BackupKeys, salt: string): Vault {
   return createVault(new SecretBytes('kek', vault.mac(FORMAT, { salt })), random);
 }
 
+/** Returns the encryption context that binds a frame to its offset. */
 function placeAt(offset: number): Place {
   return { table: FORMAT, row: String(offset), column: 'frame' };
 }

@@ -1,6 +1,10 @@
 /**
- * The clock of the hub. Its time is stored in the database, so that neither a restart nor a wall clock that is set back
- * postpones a deadline. Replicas follow the stored time, so they agree even if their wall clocks do not.
+ * The clock by which the hub decides deadlines and expiry. Its time is stored in the database, so that neither a
+ * restart nor a wall clock that is set back postpones a deadline. Replicas (hub processes that share the database)
+ * follow the stored time, so they agree even if their wall clocks do not.
+ *
+ * The clock does not follow a large jump of the wall clock. The wall clock is then "unconfirmed" until it is right
+ * again or its time is accepted. `clockTransitions` in core contains those rules, and this file adds the storage.
  */
 
 import { RollcallError } from '@rollcall/core/errors';
@@ -22,50 +26,58 @@ import { awaitOrUnreadable } from '../../database/trust-row.ts';
 import type { Vault } from '../../database/vault.ts';
 
 export interface HubClock {
-  /** Unix milliseconds. Never goes back, except after `accept`. */
+  /** Returns the hub's time in Unix milliseconds. It never goes back, unless an earlier time is accepted. */
   now(): number;
   /** Milliseconds since an arbitrary start, for durations. */
   monotonic(): number;
   sleep(ms: number, signal?: AbortSignal): Promise<void>;
   /** Returns the full reading, including whether the wall clock is unconfirmed. */
   read(): HubTime;
-  /** Whether a deadline has passed by an unconfirmed wall clock, but not yet by `now`. */
+  /** Returns whether a deadline has passed according to an unconfirmed wall clock, but not yet according to `now`. */
   mayHavePassed(deadlineMs: number | null): boolean;
+  /** The monotonic time at which this clock was created. */
   readonly startedMonotonic: number;
   /** The stored time that this process resumed from, or 0 on the first start. */
   readonly resumedFromMs: number;
-  /** The stored time: the next start continues at this time or later. */
+  /** The time that was last stored. After a restart, the clock continues at this time or later. */
   readonly savedMs: number;
   /** Monotonic time of the last `save`. */
   readonly savedMonotonic: number;
   /**
-   * Persists the current time. Call in the transaction of any change that depends on the time. Pass `time` to persist a
-   * new time before calling `accept` with it.
+   * Stores the current time, unless the database already has a time that supersedes it. Call it in the transaction of
+   * any change that depends on the time. To set the clock, pass the new `time` here first, and then to `accept`.
    */
   save(db: Db, time?: HubTime): Promise<void>;
-  /** The time according to the wall clock only. */
+  /** Returns the time according to the wall clock alone, in the form that `save` and `accept` take. */
   wallTime(): HubTime;
-  /** Switches to a confirmed time. This is the only way to set the clock back; save an earlier time first. */
+  /**
+   * Sets the clock to a confirmed time. This is the only way to set it back. Store an earlier time with `save` first.
+   */
   accept(accepted: HubTime): void;
   /**
-   * Reads the time and the epoch that other replicas have stored, and returns a function that adopts both. A jump moves
-   * deadlines, so call that function only when those are loaded.
+   * Reads the time and the epoch (a counter that increases after a restore or when time is set back) that other
+   * replicas have stored, and returns a function that adopts both. A jump in time moves deadlines, so call that
+   * function only after the current deadlines have been loaded.
    */
   prepareToFollow(db: Db): Promise<() => void>;
+  /**
+   * Adds a listener that is called each time the stored time is adopted, with the epoch and whether the time jumped.
+   */
   onFollow(listener: (epoch: number, hasJumped: boolean) => void): void;
-  /** Does not follow the stored time while `change` runs, so that it decides when its new time takes effect. */
+  /** Runs `change` without following the stored time meanwhile, so that `change` decides when its new time applies. */
   adjust<T>(change: () => Promise<T>): Promise<T>;
 }
 
 /** The stored time of a hub that was never started. */
 export const NO_FLOOR = 0;
 
+/** Returns a clock that resumes from the stored time. Throws if that time is missing or corrupt. */
 export async function createHubClock(db: Db, vault: Vault, clock: Clock): Promise<HubClock> {
   // Rounded, because row MACs support only integers.
   const reading = () => ({ wallMs: clock.now(), monotonicMs: Math.floor(clock.monotonic()) });
   const resumed = await readStored(db, vault);
   let state = clockTransitions.start(resumed, reading());
-  /** The count that `save` stored with a time that is not accepted yet. */
+  /** For a time that is saved but not yet accepted, the value of `rewinds` that `save` has stored with it. */
   const savedRewinds = new WeakMap<HubTime, number>();
   const listeners: Parameters<HubClock['onFollow']>[0][] = [];
   let adjusting = 0;
@@ -99,11 +111,11 @@ export async function createHubClock(db: Db, vault: Vault, clock: Clock): Promis
         const found = await awaitOrUnreadable(readStored(tx, vault));
         const { rewinds } = state;
         const stored = found === 'unreadable' ? { floorMs: NO_FLOOR, rewinds } : found;
-        const own = accepted ?? read();
+        const timeToSave = accepted ?? read();
         if (accepted !== undefined) savedRewinds.set(accepted, Math.max(rewinds, stored.rewinds) + 1);
-        else if (supersedesTime(stored, { floorMs: own.nowMs, rewinds })) return own;
-        await writeMeta(tx, vault, 'clock', encodeHubTime(own.nowMs, savedRewinds.get(own) ?? rewinds));
-        return own;
+        else if (supersedesTime(stored, { floorMs: timeToSave.nowMs, rewinds })) return timeToSave;
+        await writeMeta(tx, vault, 'clock', encodeHubTime(timeToSave.nowMs, savedRewinds.get(timeToSave) ?? rewinds));
+        return timeToSave;
       });
       state = clockTransitions.save(state, saved, !handle.isTransaction);
     },
@@ -112,7 +124,7 @@ export async function createHubClock(db: Db, vault: Vault, clock: Clock): Promis
         const stored = await awaitOrUnreadable(readStored(tx, vault));
         const epoch = await awaitOrUnreadable(readMeta(tx, vault, 'epoch'));
         return () => {
-          // With a damaged row, the running clock is still right, and the next `save` repairs its row.
+          // If a row is damaged, the running clock is still right, and the next `save` repairs the row of the time.
           if (adjusting > 0 || stored === 'unreadable' || epoch === 'unreadable') return;
           const before = read();
           state = clockTransitions.follow(state, stored);
@@ -130,6 +142,10 @@ export async function createHubClock(db: Db, vault: Vault, clock: Clock): Promis
   };
 }
 
+/**
+ * Returns the stored form of a time. `floorMs` is the earliest time at which the clock may resume. `rewinds` counts how
+ * often the time was set explicitly, so that an earlier time can supersede a later one.
+ */
 export function encodeHubTime(floorMs: number, rewinds = 0): string {
   return JSON.stringify(rewinds === 0 ? { floorMs } : { floorMs, rewinds });
 }
