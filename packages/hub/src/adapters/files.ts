@@ -101,8 +101,8 @@ export interface TrustStorage {
   /** Returns the record, or `undefined` if there is none. Rejects if the record cannot be read. */
   read(): Promise<Uint8Array | undefined>;
   /**
-   * Replaces the record and syncs it to disk. Throws `ReplacedFile` instead if the file has changed since the last read or
-   * write. To replace that file anyway, pass the error's `stamp` as `examined`.
+   * Replaces the record and syncs it to disk. Throws `ReplacedFile` instead if the file has changed since the last read
+   * or write. To replace that file anyway, pass the error's `stamp` as `examined`.
    */
   write(bytes: Uint8Array, examined?: string): Promise<void>;
   /** Whether the last record may be missing from the disk, for example because someone deleted or replaced the file. */

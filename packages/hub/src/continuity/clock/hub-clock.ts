@@ -144,7 +144,7 @@ export async function createHubClock(db: Db, vault: Vault, clock: Clock): Promis
 
 /**
  * Returns the stored form of a time. `floorMs` is the earliest time at which the clock may resume. `rewinds` counts how
- * often the time was set explicitly, so that an earlier time can supersede a later one.
+ * often an operator has set the time back, so that an earlier time can supersede a later one.
  */
 export function encodeHubTime(floorMs: number, rewinds = 0): string {
   return JSON.stringify(rewinds === 0 ? { floorMs } : { floorMs, rewinds });
