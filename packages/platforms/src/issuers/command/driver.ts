@@ -1,4 +1,9 @@
-/** An issuer that is a program: one JSON object on standard input, one on standard output (docs/reference/issuers.md). */
+/**
+ * The command issuer: it creates and disables credentials by running a program that the operator provides. For each
+ * action (`create`, `enable`, `disable`, `destroy`, `test`, `usage`, and optionally `check` and `list`), the agent runs
+ * the program once, writes one JSON object to its standard input, and reads one from its standard output.
+ * docs/reference/issuers.md defines the protocol.
+ */
 
 import { hash } from 'node:crypto';
 import { commandInputOf, parseSuccessor } from '@rollcall/core/internal/credentials';
@@ -10,10 +15,12 @@ import type { IssuerContext } from '../../issuer-provider.ts';
 import { createCommandUsage } from './command-usage.ts';
 import type { Answer } from './usage-answer.ts';
 
+/** Runs the program once with this standard input, and returns its exit status and standard output. */
 export type RunCommand = (input: string) => Promise<{ readonly status: number; readonly output: Uint8Array }>;
 
 const OUTPUT_BYTES = 262_144;
 
+/** Returns an issuer that runs `command` for each action, with the context's timeout and at most 256 KiB of output. */
 export function openCommandIssuer(
   command: readonly string[],
   { secret, run, environment, timeoutMs, signal }: IssuerContext,
@@ -28,6 +35,11 @@ export function openCommandIssuer(
   return createCommandIssuer(secret, runOnce, requiresCoverage);
 }
 
+/**
+ * Returns an issuer that performs each action through `run`. An action throws if the response contains an `error`
+ * string, if the exit status is not 0, or if the output is not a JSON object of the expected form. `requiresCoverage`
+ * is passed to `createCommandUsage`.
+ */
 export function createCommandIssuer(secret: string, run: RunCommand, requiresCoverage = false): Issuer {
   const call = async (action: string, value: string, more: object = {}): Promise<Answer> => {
     const { status, output } = await run(
@@ -47,7 +59,7 @@ export function createCommandIssuer(secret: string, run: RunCommand, requiresCov
 
   const { usage, warn, recordTest } = createCommandUsage((value) => call('usage', value), requiresCoverage);
 
-  /** The optional actions that the latest answer to `test` named. A command gets no others. */
+  /** The optional actions listed in `supports` in the latest response to `test`. No other optional action is sent. */
   let supported: readonly unknown[] | undefined;
   const test = async (value: string): Promise<boolean> => {
     const { accepted, supports, countedAs } = await call('test', value);
@@ -79,7 +91,7 @@ export function createCommandIssuer(secret: string, run: RunCommand, requiresCov
 
     async list(known) {
       const [current = ''] = known;
-      // The other system may count a test as a use, so a list causes at most one.
+      // Run `test` only if it has never run, because the other system may count a test as a use.
       if (supported === undefined) await test(current);
       if (!supported?.includes('list')) return undefined;
       const { credentials } = await call('list', current, { known: known.map(commandInputOf) });

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { type Account, assertSupported, hasPassword } from './accounts.ts';
 import { hashPassword } from './password-hash.ts';
 
-it('refuses an unknown format of hashes by name', () => {
+it('rejects an unknown hash format, and states the format in the error', () => {
   const plugin = 'caching_sha2_password';
   const hash = hashPassword(plugin, 'secret', 's'.repeat(20));
   const known = { name: 'app', plugin, hash, secondHash: '', isLocked: false } as Account;

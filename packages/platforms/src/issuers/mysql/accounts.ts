@@ -1,4 +1,8 @@
-/** Reads each `user@host` of a name from the system tables. MySQL's SHOW CREATE USER does not escape all of its text. */
+/**
+ * Reads the accounts of a MySQL or MariaDB user, and checks passwords against their stored hashes, for the MySQL
+ * issuer. An account is one `user@host`, so one user name can have several accounts. They are read from the system
+ * tables, because MySQL does not escape all of the text that SHOW CREATE USER prints.
+ */
 import { encodeHex } from '@rollcall/core/bytes';
 import type { Login } from '@rollcall/core/internal/credentials';
 import type { Random } from '@rollcall/core/ports';
@@ -9,16 +13,19 @@ export interface Account {
   /** `user@host`, quoted. */
   readonly name: string;
   readonly host: string;
-  /** Several methods are joined by `+`. */
+  /** The authentication plugin. If the account has several, their names are joined by `+`. */
   readonly plugin: string;
   readonly hash: string;
-  /** From RETAIN CURRENT PASSWORD, or MariaDB's second method with the same plugin. */
+  /**
+   * The hash of the account's second password, or `''`. In MySQL it comes from RETAIN CURRENT PASSWORD, and in MariaDB
+   * from a second authentication method with the same plugin.
+   */
   readonly secondHash: string;
   readonly isLocked: boolean;
   readonly locksAfterFailures: boolean;
   /** TLS requirements, limits and password rules, as clauses of ALTER USER. */
   readonly options: string;
-  /** As in SET DEFAULT ROLE. */
+  /** The default roles in the syntax of SET DEFAULT ROLE, or `NONE`. */
   readonly defaultRoles: string;
 }
 
@@ -30,9 +37,10 @@ interface Attributes {
   readonly Password_locking?: Columns;
 }
 
-/** Without IF EXISTS, the statement would stop a replica that lacks the account. */
+/** Without IF EXISTS, the statement would fail on a replica that lacks the account, and stop its replication. */
 export const ALTER_USER = 'ALTER USER IF EXISTS';
 
+/** The default of MariaDB's `max_password_errors`, which means that there is no limit. */
 const NO_ERROR_LIMIT = '4294967295';
 const LIMITS = {
   max_questions: 'MAX_QUERIES_PER_HOUR',
@@ -41,7 +49,7 @@ const LIMITS = {
   max_user_connections: 'MAX_USER_CONNECTIONS',
 };
 const CERTIFICATE = { x509_subject: 'SUBJECT', x509_issuer: 'ISSUER', ssl_cipher: 'CIPHER' };
-/** MySQL stores a name, and MariaDB a number. */
+/** Maps `ssl_type` to the keyword for REQUIRE. MySQL stores a name, and MariaDB a number. */
 const TLS_TYPES: Readonly<Record<string, string>> = {
   '': 'NONE',
   0: 'NONE',
@@ -51,6 +59,7 @@ const TLS_TYPES: Readonly<Record<string, string>> = {
   2: 'X509',
 };
 
+/** Returns all accounts with this user name, including locked ones, sorted by host. */
 export async function readAccounts({ query, isMariadb }: Session, user: string): Promise<Account[]> {
   const where = `where user = ${quoteText(user)}`;
   if (isMariadb) {
@@ -65,11 +74,18 @@ export async function readAccounts({ query, isMariadb }: Session, user: string):
   return rows.map((row) => ofMysql(user, row, roles.filter(({ at }) => at === row['Host']).map(quoteAccount)));
 }
 
+/** Returns whether `password` is the account's first or second password, even if the account is locked. */
 export function hasPassword({ plugin, hash, secondHash }: Account, password: string): boolean {
   return [hash, secondHash].some((stored) => matchesHash(plugin, password, stored));
 }
 
-/** Compares hashes. A login would test only the account for the issuer's address, and a wrong password can block a user. */
+/**
+ * Returns whether any unlocked account of the user has this password. If none has, and an unlocked account uses an
+ * unsupported plugin or hash format, throws because the answer is unknown.
+ *
+ * It compares hashes instead of logging in: a login would test only the account for the issuer's own address, and a
+ * wrong password can lock the user out.
+ */
 export async function accepts(
   session: Session,
   { user, password }: Pick<Login, 'user' | 'password'>,
@@ -80,23 +96,28 @@ export async function accepts(
   return false;
 }
 
+/** Returns whether the user has at least one unlocked account. */
 export async function canLogIn(session: Session, user: string): Promise<boolean> {
   return (await readAccounts(session, user)).some(({ isLocked }) => !isLocked);
 }
 
+/** Returns whether repeated failed logins can lock the user out, by a setting of the server or of an account. */
 export async function blocksAfterFailures(session: Session, user: string): Promise<boolean> {
   const [limit = NO_ERROR_LIMIT] = (await show(session, 'variables', ['max_password_errors'])).values();
   return limit !== NO_ERROR_LIMIT || (await readAccounts(session, user)).some((one) => one.locksAfterFailures);
 }
 
+/** Returns a newly salted hash of `password`, with the account's plugin and number of rounds. */
 export function hashFor({ plugin, hash }: Account, password: string, random: Random): string {
   return hashPassword(plugin, password, encodeHex(random(10)), roundsOf(plugin, hash));
 }
 
+/** Returns whether the account authenticates only with a password plugin whose hashes the issuer can compute. */
 export function isSupported({ plugin }: Account): boolean {
   return passwordPlugins.includes(plugin);
 }
 
+/** Throws if the account's plugin is unsupported, or if the account is unlocked and has an unknown hash format. */
 export function assertSupported(account: Account): void {
   if (!isSupported(account))
     throw new Error(
@@ -109,11 +130,15 @@ export function assertSupported(account: Account): void {
     );
 }
 
+/** Returns the `ACCOUNT IDENTIFIED WITH plugin AS hash` clause for CREATE USER or ALTER USER. */
 export function identified({ name, plugin }: Pick<Account, 'name' | 'plugin'>, hash: string): string {
   return `${name} IDENTIFIED WITH ${quoteName(plugin)} AS ${quoteText(hash)}`;
 }
 
-/** MariaDB needs no statement, because its IDENTIFIED replaces all passwords. */
+/**
+ * Returns the statement that removes the account's second password, if it has one. MariaDB needs no such statement,
+ * because its IDENTIFIED clause replaces all passwords.
+ */
 export function discardSecond({ isMariadb }: Session, { name, secondHash }: Account): string[] {
   return isMariadb || secondHash === '' ? [] : [`${ALTER_USER} ${name} DISCARD OLD PASSWORD`];
 }
@@ -149,7 +174,7 @@ function ofMysql(user: string, row: Columns, roles: readonly string[]): Account 
 function ofMariadb(user: string, host: string, row: Columns & { readonly auth_or?: readonly Columns[] }): Account {
   const plugin = textOf(row, 'plugin') || 'mysql_native_password';
   const role = textOf(row, 'default_role');
-  // An empty method stands for the one in the row itself.
+  // An empty entry in `auth_or` refers to the authentication method in the row itself.
   const methods = (row.auth_or?.length ? row.auth_or : [row]).map((one) => (one['plugin'] ? one : row));
   const plugins = methods.map((one) => textOf(one, 'plugin') || plugin);
   const [hash = '', secondHash = ''] = methods.map((one) => textOf(one, 'authentication_string'));
@@ -167,7 +192,10 @@ function ofMariadb(user: string, host: string, row: Columns & { readonly auth_or
   };
 }
 
-/** Names the defaults too, so that the clauses also remove what an account had before. */
+/**
+ * Returns the ALTER USER clauses for TLS, resource limits and password expiry. They include default values too, so that
+ * applying them to another account also resets that account's earlier options.
+ */
 function commonOptions(row: Columns, limits: Readonly<Record<string, string>>): string {
   const certificate = Object.entries(CERTIFICATE).flatMap(([column, word]) =>
     textOf(row, column) === '' ? [] : `${word} ${quoteText(textOf(row, column))}`,

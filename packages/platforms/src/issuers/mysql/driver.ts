@@ -1,4 +1,8 @@
-/** Short connections to MySQL and MariaDB for their issuer. */
+/**
+ * Builds the issuer for MySQL and MariaDB, which is the agent component that changes a login's password on the server,
+ * and opens its connections. Each operation uses a new, short connection with a timeout. The rotation steps are in
+ * `mysql-issuer.ts`, and the collection of usage is in `mysql-usage.ts`.
+ */
 import { addAbortListener } from 'node:events';
 import { connect, isIP } from 'node:net';
 import type { Login } from '@rollcall/core/internal/credentials';
@@ -19,18 +23,23 @@ import { parseServerUrl, type ServerUrl } from './server-url.ts';
 import { errnoOf, type OwnLogin, quoteAccount, type Server, type Session } from './sql.ts';
 
 export interface Settings {
+  /** The URL of the primary, with the issuer's own user and the TLS parameters. */
   readonly mysql?: string;
+  /** `compose:PROJECT/SERVICE`, if the primary is a Compose service on this host. */
   readonly container?: string;
+  /** The file that contains the password of the issuer's own user. */
   readonly passwordFile?: string;
+  /** The users that the issuer may change, starting with the original one. */
   readonly logins?: readonly string[];
   readonly replicas?: readonly string[];
   readonly ignoreReplicas?: readonly string[];
 }
 
-/** A replica that is down must not make each report late. */
+/** Limits the timeout for replicas, so that a replica that is down does not delay each of the agent's reports. */
 const REPLICA_TIMEOUT_MS = 10_000;
-/** A firewall may hide the programs' address from the issuer. */
+/** Limits the timeout for the address in the credential, because a firewall may keep the issuer from reaching it. */
 const OTHER_TIMEOUT_MS = 5_000;
+/** Maps Rollcall's TLS levels to the values of MySQL's `ssl-mode`. */
 export const TLS_MODES = {
   off: 'DISABLED',
   preferred: 'PREFERRED',
@@ -38,20 +47,21 @@ export const TLS_MODES = {
   verified: 'VERIFY_IDENTITY',
 } as const;
 
+/** Returns the issuer for these settings, without connecting yet. Throws `TypeError` if the `mysql` URL is invalid. */
 export function openMysqlIssuer(settings: Settings, context: IssuerContext): Issuer {
   const { mysql = '', container, passwordFile, logins = [], ignoreReplicas = [] } = settings;
   const url = parseServerUrl(mysql);
   if (url === undefined) throw new TypeError('issuers: the setting mysql is not a valid URL');
   const primary = createServer('the server', { ...url, container }, passwordFile, context);
-  const hurried = { ...context, timeoutMs: Math.min(context.timeoutMs, REPLICA_TIMEOUT_MS) };
+  const replicaContext = { ...context, timeoutMs: Math.min(context.timeoutMs, REPLICA_TIMEOUT_MS) };
   const replicas = (settings.replicas ?? []).map((address): Server => {
     const target = { ...url, ...parseServerAddress(address), socket: undefined };
     const isIgnored = ignoreReplicas.includes(address) || ignoreReplicas.includes(target.host);
-    return { ...createServer(`the replica ${address}`, target, passwordFile, hurried), isIgnored };
+    return { ...createServer(`the replica ${address}`, target, passwordFile, replicaContext), isIgnored };
   });
   const servers = { primary, replicas };
   const known = [formatServerAddress(url), ...(settings.replicas ?? [])];
-  const brief = { ...context, timeoutMs: Math.min(context.timeoutMs, OTHER_TIMEOUT_MS) };
+  const addressTestContext = { ...context, timeoutMs: Math.min(context.timeoutMs, OTHER_TIMEOUT_MS) };
   const otherAddressOf = (value: string, login: Login): OtherAddress | undefined => {
     const address = { host: login.host, port: Number(login.port) };
     const name = formatServerAddress(address);
@@ -59,9 +69,10 @@ export function openMysqlIssuer(settings: Settings, context: IssuerContext): Iss
       return undefined;
     const tls = loginTargetOf(value)?.tls;
     const asked = tls === undefined ? [] : [{ ...url, caFile: undefined, tlsMode: TLS_MODES[tls] }];
-    // The hub chooses this address, so it gets neither the issuer's own password nor a file that the credential names.
+    // This address comes from the hub. The test therefore never sends the issuer's own password to it, and never reads
+    // a file whose path is in the credential.
     const ways = [...asked, ...(url.tlsMode.startsWith('VERIFY') ? [url] : [])].map((one): Way => {
-      const open = createConnector({ ...one, ...address, socket: undefined }, undefined, brief);
+      const open = createConnector({ ...one, ...address, socket: undefined }, undefined, addressTestContext);
       return (act) => open(({ threadId }) => act(threadId), { ...login, dbname: '' });
     });
     return { name, ways };
@@ -72,6 +83,7 @@ export function openMysqlIssuer(settings: Settings, context: IssuerContext): Iss
   };
 }
 
+/** Returns a `Server` whose `connect` opens a new session for each call. `name` identifies it in messages. */
 export function createServer(
   name: string,
   url: ServerUrl,
@@ -90,7 +102,10 @@ export function createServer(
   };
 }
 
-/** Takes neither address nor parameters from a login, because they come from the hub. */
+/**
+ * Returns a function that connects to `url`, runs `act` and disconnects. It logs in as the issuer's user, or with
+ * `login` if given. It ignores the address and parameters in `login`, because they come from the hub.
+ */
 function createConnector(
   url: ServerUrl,
   passwordFile: string | undefined,
@@ -100,13 +115,16 @@ function createConnector(
   const readText = async (path: string | undefined): Promise<string> => {
     if (path === undefined) return '';
     const bytes = await context.readFile(path);
-    // MySQL ends the ca.pem that it generates with a zero byte.
+    // The ca.pem that MySQL generates has a zero byte at the end.
     const text = (decodeText(bytes) ?? decodeText(bytes.subarray(0, bytes.at(-1) === 0 ? -1 : undefined)))?.trim();
-    // With an empty CA, Node would trust every public one.
+    // With an empty CA file, Node would trust every public CA.
     if (!text) throw new Error(`the file ${path} is empty, or is not text`);
     return text;
   };
-  /** The server blocks an address after too many broken handshakes, and logs each. */
+  /**
+   * Whether the last successful connection had no TLS, so that the next one skips the TLS attempt. The server logs each
+   * aborted handshake, and blocks an address after too many.
+   */
   let lacksTls = false;
   return async <T>(act: (connection: Connection) => Promise<T>, login?: Login) => {
     const { user, password, dbname } = login ?? {
@@ -122,7 +140,7 @@ function createConnector(
     const withoutTls = (): Promise<T> => attempt({ allowPublicKeyRetrieval: true });
     if (tlsMode === 'DISABLED' || (tlsMode === 'PREFERRED' && url.socket !== undefined)) return withoutTls();
     const verifyIdentity = tlsMode === 'VERIFY_IDENTITY';
-    // The driver would compare the certificate with the name localhost.
+    // For an IP address, the mysql2 driver would check the certificate against the name `localhost`.
     if (verifyIdentity && isIP(url.host) !== 0)
       throw Object.assign(
         new Error(`ssl-mode=VERIFY_IDENTITY requires a host name instead of the IP address ${url.host}`),
@@ -138,19 +156,21 @@ function createConnector(
         if (tlsMode !== 'PREFERRED' || codeOf(error) !== 'HANDSHAKE_NO_SSL_SUPPORT') throw error;
       }
     }
-    // If this login fails, the server may have restarted with TLS.
+    // Reset the flag until this login succeeds: if it fails, the server may have restarted with TLS.
     lacksTls = false;
     return withoutTls();
   };
 }
 
+/** Connects, runs `act` and closes the connection. Throws if all this exceeds the timeout, or if the signal aborts. */
 async function withConnection<T>(
   { host, port, socket, container }: ServerUrl,
   options: ConnectionOptions,
   { timeoutMs, signal }: IssuerContext,
   act: (connection: Connection) => Promise<T>,
 ): Promise<T> {
-  // Only containers can resolve the name of a service. A certificate must still have that name.
+  // Only containers can resolve a Compose service's name, so connect to its IP address. The certificate is still
+  // checked against the name.
   const reached = container !== undefined && socket === undefined ? await findServerAddress(container) : host;
   const stream = socket === undefined ? connect({ host: reached, port, noDelay: true }) : connect(socket);
   const stopped = Promise.withResolvers<never>();
@@ -158,9 +178,10 @@ async function withConnection<T>(
   const timer = setTimeout(stop, timeoutMs);
   const listener = addAbortListener(signal, stop);
   const work = async (): Promise<T> => {
-    // With LOCAL_FILES, a server could ask for files of this host.
+    // With LOCAL_FILES enabled, a server could make the client send it files from this host.
     const safe = { disableEval: true, flags: ['-LOCAL_FILES'], jsonStrings: true, connectTimeout: 0 };
-    // The driver must know that the stream is a Unix socket. There, MySQL takes a request for its public key as a wrong password.
+    // Tell the driver that the stream is a Unix socket. Otherwise it requests the server's public key, which MySQL
+    // treats as a wrong password on a socket.
     const address = { host, port, ...(socket !== undefined && { socketPath: socket }) };
     const connection = await shakeHands({ ...options, ...safe, ...address, stream });
     try {
@@ -178,12 +199,13 @@ async function withConnection<T>(
   }
 }
 
+/** Records the connection as one of the issuer's own logins, and sets the session variables that its SQL relies on. */
 async function beginSession(connection: Connection, ownLogins: OwnLogin[], timeoutMs: number): Promise<Session> {
   const query = async <Row>(text: string): Promise<Row[]> => {
     try {
       return (await connection.query(text))[0] as Row[];
     } catch (error) {
-      // The driver's error has the statement, and a syntax error quotes a part of it, which may be a hash.
+      // Do not leak a password hash: the driver's error contains the statement, and a syntax error quotes part of it.
       throw Object.assign(new Error(describeError(error).replace(/ near '.*/s, '')), { errno: errnoOf(error) });
     }
   };
@@ -194,7 +216,7 @@ async function beginSession(connection: Connection, ownLogins: OwnLogin[], timeo
   const { user, host: address } = splitAccount(self.login);
   ownLogins.push({ id: self.id, user, address });
   const isMariadb = self.version.includes('MariaDB');
-  // A statement that waits for a lock must not take effect long after the issuer gave up.
+  // `lock_wait_timeout` keeps a statement that waits for a lock from taking effect long after the issuer gave up.
   await query(`set names utf8mb4, sql_mode = '${isMariadb ? 'NO_AUTO_CREATE_USER' : ''}', sql_quote_show_create = 1,
     time_zone = '+00:00', autocommit = 1, sql_select_limit = 18446744073709551615, lock_wait_timeout = ${Math.ceil(timeoutMs / 2_000)}`);
   return { isMariadb, account: quoteAccount(splitAccount(self.account)), query };

@@ -1,4 +1,8 @@
-/** What `rotation plan` says about a login whose rotation can start. */
+/**
+ * Produces the warnings that `rollcall rotation plan` shows for a MySQL or MariaDB login. They describe what could
+ * break during or after a rotation, with a remedy, and do not block it. Which warnings apply depends on the method:
+ * either programs move to a second user, or one user temporarily has two passwords.
+ */
 import type { Login } from '@rollcall/core/internal/credentials';
 import { loginTargetOf } from '@rollcall/core/internal/login-test';
 import type { Course } from '../../issuer.ts';
@@ -10,6 +14,7 @@ import { findLogRemedy } from './password-log.ts';
 import { atReplicas, type Danger } from './replica-checks.ts';
 import { fitting, quoteList, type Server, type Session, show } from './sql.ts';
 
+/** A planned move of programs from `user` to the user `next`. */
 interface Move {
   readonly user: string;
   readonly next: string;
@@ -17,12 +22,20 @@ interface Move {
   readonly dangers: readonly Danger[];
 }
 
+/** The `information_schema` tables of objects that have a definer, each with the prefix of its name column. */
 const DEFINED = { views: 'table', routines: 'routine', triggers: 'trigger', events: 'event' };
-/** Such as allowPublicKeyRetrieval and get-server-public-key. */
+/**
+ * Matches a parameter that lets a client use the server's public key, such as `allowPublicKeyRetrieval` or
+ * `get-server-public-key`.
+ */
 const USES_KEY = /pub(?:lic)?[_-]?key[\w-]*=(?!false|0)/i;
 const LOCKOUT =
   'The server locks this account after repeated failed logins, so one job that still uses the old password could lock out all programs.';
 
+/**
+ * Returns the warnings for moving programs to another user: about objects that the current user defines, grants that
+ * the other user would lose, lockouts after failed logins, and grants that could stop replication.
+ */
 export async function warnOfSecondUser(session: Session, move: Move, { returns }: Course): Promise<string[]> {
   const { user, next, pairs, dangers } = move;
   const warnings = await warnOfDefiner(session, move);
@@ -41,6 +54,9 @@ export async function warnOfSecondUser(session: Session, move: Move, { returns }
   return warnings;
 }
 
+/**
+ * Warns if `user` is the definer of views, routines, triggers or events that `next` could not dump, restore or alter.
+ */
 async function warnOfDefiner({ query }: Session, { user, next, pairs }: Move): Promise<string[]> {
   const definers = quoteList(pairs.map(({ source }) => `${user}@${source.host}`));
   const examples = new Map<string, string>();
@@ -63,6 +79,10 @@ async function warnOfDefiner({ query }: Session, { user, next, pairs }: Move): P
   ];
 }
 
+/**
+ * Warns if the credential disables TLS without using the server's public key, and the user authenticates with
+ * caching_sha2_password. Such clients cannot log in while the cache is empty, and a password change empties it.
+ */
 export async function warnOfCache(primary: Server, value: string, { user, parameters }: Login): Promise<string[]> {
   if (loginTargetOf(value)?.tls !== 'off' || USES_KEY.test(parameters)) return [];
   const accounts = await primary.connect((session) => readAccounts(session, user));
@@ -72,6 +92,10 @@ export async function warnOfCache(primary: Server, value: string, { user, parame
   ];
 }
 
+/**
+ * Returns the warnings for giving one user two passwords: about lockouts after failed logins and, on MySQL only, about
+ * X Protocol clients and servers that do not report which password a login used.
+ */
 export async function warnOfSecondPassword(
   primary: Session,
   replicas: readonly Server[],

@@ -1,4 +1,11 @@
-/** Who logs in with which version. Counters have the short connections, and the process list has those that stay open. */
+/**
+ * Reports which client addresses use which version of a MySQL or MariaDB login, so that the hub can tell when the old
+ * version has been unused for the quiet window. It reads the primary and every listed replica. Login counters reveal
+ * short connections, and the process list shows those that stay open.
+ *
+ * With several users, the user name identifies the version. With one user that has two passwords, `password-log.ts`
+ * determines the version from the error log. Whatever the issuer cannot observe is reported as a gap.
+ */
 import { loginOf } from '@rollcall/core/internal/credentials';
 import type { UsageGap } from '@rollcall/core/issuers';
 import { limits } from '@rollcall/core/limits';
@@ -11,32 +18,37 @@ import { attribute, readPasswordLog } from './password-log.ts';
 import { feedsReplica, listThreads, nameReplica, type Thread } from './sessions.ts';
 import { type Server, show } from './sql.ts';
 
-/** What one server has shown since the last reading. */
+/** What one server reports about the time since the previous reading. */
 interface ServerSnapshot {
   readonly uses: readonly Omit<Use, 'userAgent'>[];
-  /** One for each connection. */
+  /** One entry for each open connection. */
   readonly open: readonly Pick<Use, 'version' | 'address'>[];
   readonly threads: readonly Thread[];
   readonly gaps: readonly UsageGap[];
   readonly isCluster?: boolean;
-  /** The server's id, if it is fed by another. */
+  /** The server's `server_id`, if it replicates from another server. */
   readonly replicaId?: string | undefined;
 }
 
 interface Subject {
   readonly logins: readonly string[];
-  /** Oldest first. */
+  /** The known versions, oldest first. */
   readonly versions: readonly HeldVersion[];
   readonly nowMs: number;
 }
 
-/** MariaDB counts a refusal only after it has answered. */
+/** How long to expect a rejected test login in the counters. MariaDB counts a rejection only after it has answered. */
 const REFUSAL_DELAY_MS = 5_000;
-/** The members of these clusters are not in the process list. */
+/** The variables that reveal Galera, Group Replication and Aurora. The process list does not show their members. */
 const CLUSTERS = ['wsrep_cluster_address', 'group_replication_group_name', 'aurora_version'];
-/** An event runs under the name of its definer, without a login. */
+/** The commands of threads that are not client sessions. An event runs under its definer's name without a login. */
 const NO_CLIENT = ['Connect', 'Daemon'];
 
+/**
+ * Returns the issuer's `usage` function. It throws if the primary cannot be read, but reports an unreachable or
+ * unlisted replica as a gap. `ignored` is the setting `ignore_replicas`, and is matched against the user and address of
+ * each replication connection.
+ */
 export function createMysqlUsage(
   primary: Server,
   replicas: readonly Server[],
@@ -45,19 +57,20 @@ export function createMysqlUsage(
   clock: Clock,
 ): Issuer['usage'] {
   return async (versions, cursor, note) => {
-    // Counters have no order. A caller that has used two versions has most likely moved to the newer one.
+    // Counters do not show the order of logins. Report the newer version last, because a caller that has used two
+    // versions has most likely moved to the newer one.
     const ordered = versions.toSorted((a, b) => a.version - b.version);
     const subject = { logins, versions: ordered, nowMs: clock.now() };
     const first = await observeServer(primary, subject, cursor);
     const others = await Promise.all(
       replicas.map((replica) =>
-        // A restart of an ignored replica must not start the quiet window again.
+        // Give an ignored replica a throwaway cursor, so that its restart does not start the quiet window again.
         observeServer(replica, subject, replica.isIgnored ? {} : cursor).catch(
           (error: unknown): ServerSnapshot => ({
             uses: [],
             open: [],
             threads: [],
-            gaps: unseen(replica.name, `does not respond (${describeError(error)})`),
+            gaps: unseenServerGaps(replica.name, `does not respond (${describeError(error)})`),
           }),
         ),
       ),
@@ -78,23 +91,27 @@ export function createMysqlUsage(
     const fed = threads.filter(feedsReplica);
     const used = fed.filter(({ user, address }) => !ignored.includes(user) && !ignored.includes(address));
     const listed = new Set(others.flatMap(({ replicaId }) => replicaId ?? [])).size;
-    // A listed replica whose connection is ignored must not stand in for one that is not listed.
+    // Unlisted replicas are detected by comparing counts. Do not count a listed replica whose connection is ignored, or
+    // it would hide an unlisted one.
     const listedAndIgnored = others.filter(
       ({ replicaId }, at) => replicaId !== undefined && replicas[at]?.isIgnored,
     ).length;
     if (used.length > listed - Math.min(listedAndIgnored, fed.length - used.length))
-      gaps.push(...unseen(nameReplica(used), 'is not listed in the setting replicas'));
-    // An attacker also uses a replica that no program uses.
+      gaps.push(...unseenServerGaps(nameReplica(used), 'is not listed in the setting replicas'));
+    // Even if no program uses a replica, an attacker could have sessions there that the issuer cannot see.
     else if (fed.length > listed)
       gaps.push(gapOf('sessions_unseen', nameReplica(fed.filter((one) => !used.includes(one)))));
     if (first.isCluster && replicas.length === 0)
-      gaps.push(...unseen('the rest of the cluster', 'is not listed in the setting replicas'));
-    // One of each kind, so that many replicas cannot overfill a report.
+      gaps.push(...unseenServerGaps('the rest of the cluster', 'is not listed in the setting replicas'));
+    // Keep only the first gap with each code, so that many replicas cannot make the report too large.
     return { delayMs: 0, gaps: gaps.filter((gap) => gap === gaps.find(({ code }) => code === gap.code)) };
   };
 }
 
-/** Moves the cursor only after everything is read, so that a failure loses no use. */
+/**
+ * Returns the uses on one server since the previous reading, without the issuer's own logins. It updates the cursor
+ * only after all queries have succeeded, so that a failure loses no use.
+ */
 async function observeServer(
   { name, isContainer, connect, ownLogins, ownRefusals }: Server,
   { logins, versions, nowMs }: Subject,
@@ -109,7 +126,7 @@ async function observeServer(
     reading: await readLogins(session, logins).then(async (found) =>
       typeof found === 'string' && isContainer && (await resumeCounting(session)) ? readLogins(session, logins) : found,
     ),
-    // Read last, so that it has each login that the two above have.
+    // Read the log after the process list and the counters, so that it covers every login that they show.
     log: single === undefined ? undefined : await readPasswordLog(session, single, versions, logBefore),
     refusals: await readRefusals(session, logins),
     variables: await show(session, 'variables', ['server_id', ...CLUSTERS]),
@@ -117,7 +134,7 @@ async function observeServer(
   const own = ownLogins.splice(0);
   const tests = ownRefusals.splice(0);
   const snapshot = {
-    // The server lists a session for a moment after it has ended.
+    // Omit the issuer's own sessions, which the server still lists for a moment after they have closed.
     threads: all.filter((thread) => !own.some(({ id, user }) => id === thread.id && user === thread.user)),
     isCluster: CLUSTERS.some((variable) => variables.get(variable)),
     replicaId: all.some(({ user }) => user === 'system user') ? variables.get('server_id') : undefined,
@@ -161,7 +178,7 @@ async function observeServer(
   return { ...snapshot, uses: byUser(uses, versions), open, gaps: [] };
 }
 
-/** Where users take turns, each stands for its newest version. */
+/** Attributes each use to the newest version that has its user name, and drops the uses of other users. */
 function byUser(
   uses: readonly (Pick<Use, 'address' | 'refused'> & { readonly user: string })[],
   versions: readonly HeldVersion[],
@@ -173,7 +190,7 @@ function byUser(
   });
 }
 
-function unseen(name: string, why: string): UsageGap[] {
+function unseenServerGaps(name: string, why: string): UsageGap[] {
   return [gapOf('standby_unseen', `${name} ${why}`), gapOf('sessions_unseen', name)];
 }
 

@@ -30,30 +30,30 @@ function reader(): (gains: Record<string, number>, log?: Partial<PasswordLog>, c
   };
 }
 
-it('never takes a job for one that has moved because a busy program has', () => {
+it('does not report a job as using the new password just because a busy program does', () => {
   expect(reader()({ web: 50, job: 1 }, { sessions: [7] })).toEqual(['v1 web', 'v1 job', 'v2 web']);
 });
 
-it('clears an address only with a login that certainly has the new password', () => {
+it('reports the new version for an address only after a login that certainly used it', () => {
   const read = reader();
   expect(read({ web: 1, job: 1 }, { sessions: [7] })).toEqual(['v1 web', 'v1 job']);
   read({});
   expect(read({ web: 1 })).toEqual(['v2 web']);
 });
 
-it('does not let a busy program use up the entry of a job that is counted later', () => {
+it('does not let a busy program consume the log entry of a job whose login is counted later', () => {
   const read = reader();
   read({ web: 1 }, { sessions: [7] });
   expect(read({ job: 1 })).toEqual(['v1 job']);
 });
 
-it('blames no address for a login that an open session explains', () => {
+it('does not attribute the login of an open session to other addresses', () => {
   const open = [{ id: 8, user: 'app', address: 'web', command: 'Sleep' }];
   expect(reader()({ web: 1, job: 1 }, { sessions: [7] }, open)).toEqual(['v1 job', 'v2 web']);
   expect(reader()({ web: 1, job: 1 }, { sessions: [8] }, open)).toEqual(['v2 job', 'v1 web']);
 });
 
-it('matches an entry with a counter that grows one reading later, and no later one', () => {
+it('matches a log entry with a counter that grows in the next reading, but not after that', () => {
   const read = reader();
   expect([read({}, { sessions: [7] }), read({ job: 1 })]).toEqual([[], ['v1 job']]);
   expect([read({}, { sessions: [8] }), read({}), read({ job: 1 })]).toEqual([[], [], ['v2 job']]);

@@ -1,4 +1,8 @@
-/** Sets a server up for an issuer, with an administrator's login. */
+/**
+ * Sets up a MySQL or MariaDB server for a new issuer, the agent component that changes a login's password. With an
+ * administrator's login, it plans the statements that create the issuer's own user and grant its privileges, and
+ * derives the issuer's settings from the application's login.
+ */
 import { encodeHex } from '@rollcall/core/bytes';
 import { type ComposeServer, findComposeServer } from '../../adapters/compose-server.ts';
 import { reachInside } from '../../adapters/container-root.ts';
@@ -26,11 +30,16 @@ import { quoteAccount, quoteText, runAll, type Session, show } from './sql.ts';
 
 type AsAdmin = <T>(act: (session: Session) => Promise<T>) => Promise<T>;
 
-/** Of Debian and of Red Hat. */
+/** The default socket paths on Debian and on Red Hat. */
 const SOCKETS = ['/run/mysqld/mysqld.sock', '/var/lib/mysql/mysql.sock'];
 const KEEP_COUNTING =
   'MariaDB will stop counting logins when it restarts. To keep it counting, add `performance_schema=ON` to the [mysqld] section of its configuration.';
 
+/**
+ * Logs in as the administrator, and returns the issuer's settings and the statements to run. Nothing changes until the
+ * caller calls the result's `run`, which throws if a required statement fails, and only warns about optional ones.
+ * Throws `SetupRefusal` if the login is unsuitable, for example because of its TLS parameters or an unknown user.
+ */
 export async function prepare(request: SetupRequest<Settings>, context: IssuerContext): Promise<Preparation> {
   const { settings, credential, ownUser } = request;
   const inside = await findComposeServer(request, 'mysql');
@@ -75,8 +84,9 @@ export async function prepare(request: SetupRequest<Settings>, context: IssuerCo
   };
 }
 
+/** Returns the URL for the issuer's own user, with the application's address, database and TLS settings. */
 function urlFor({ address, dbname, tls, caFile, parameters }: Application, ownUser: string): string {
-  // With a CA, the default checks the certificate but not its name.
+  // Omit `ssl-mode` if it is the default. With a CA file, the default verifies the certificate but not its host name.
   const isDefault = caFile === undefined ? tls === 'preferred' : !/verify.?(?:identity|full)/i.test(parameters);
   return withParameters(`mysql://${ownUser}@${address}/${encodeURIComponent(dbname)}`, {
     'ssl-mode': isDefault ? undefined : TLS_MODES[tls],
@@ -84,12 +94,20 @@ function urlFor({ address, dbname, tls, caFile, parameters }: Application, ownUs
   });
 }
 
-/** One login suffices where the server tells which of two passwords was used. */
+/**
+ * Returns the setting `logins`. One user suffices if the server logs which of two passwords a login used. Otherwise, a
+ * second, unused name is added. Throws `SetupRefusal` if `user` does not exist.
+ */
 function chooseLogins({ users, hasErrorLog }: Facts, user: string): string[] {
   if (!users.includes(user)) throw new SetupRefusal(`the server has no user ${user}`);
   return hasErrorLog ? [user] : [user, ...freeLogins(user, users).slice(0, 1)];
 }
 
+/**
+ * Finds a way to log in as the administrator (`root` by default), and returns a function that opens such sessions.
+ * Without a password, it uses the Unix socket. With one, it tries the server's address first. For a Compose service,
+ * the root password defaults to the one in the container's environment.
+ */
 function logIn(
   admin: Administrator,
   url: ServerUrl,
@@ -115,7 +133,7 @@ function logIn(
   return admin.logIn(user, (password = known) => {
     if (password === undefined) return bySocket();
     const byAddress = attempt(url, password);
-    // Also with a password, root@localhost may get in only through the socket. If both fail, the first error counts.
+    // Even with a password, root@localhost may be allowed only through the socket. If both fail, throw the first error.
     return byAddress.catch(() => bySocket(password)).catch(() => byAddress);
   });
 }

@@ -1,4 +1,9 @@
-/** What a rotation would do to the replicas, and whether they have followed. */
+/**
+ * The MySQL issuer's checks on replicas. The issuer changes accounts only on the primary, and replication carries the
+ * changes to the replicas. Before a rotation, these checks find changes that would stop replication or never arrive.
+ * During a rotation, they tell whether a replica has the new login. A replica is "ignored" if it is listed in
+ * `ignore_replicas`, and rotations do not wait for it.
+ */
 import type { Login } from '@rollcall/core/internal/credentials';
 import { describeError } from '../../error-text.ts';
 import { type Account, accepts, canLogIn, readAccounts } from './accounts.ts';
@@ -17,14 +22,18 @@ import { findAbsent } from './safe-grants.ts';
 import { feedsReplica, listThreads, nameReplica } from './sessions.ts';
 import type { Server, Servers, Session } from './sql.ts';
 
-/** A grant that could stop a replica. */
+/** A grant whose object (a table, column or routine) may be missing on a replica, which would stop its replication. */
 export interface Danger {
   readonly replica: string;
   readonly object: string;
+  /** Whether the object is certainly missing and the statement would reach the replica. Otherwise it is only a risk. */
   readonly isCertain: boolean;
 }
 
-/** Leaves out a replica that the issuer cannot reach, because `usage` reports it. Throws the first other failure. */
+/**
+ * Runs `act` on all replicas in parallel, and returns the results. Skips a replica to which the issuer cannot connect,
+ * because `usage` reports that. If `act` throws, throws the first such error after all calls have finished.
+ */
 export async function atReplicas<T>(
   replicas: readonly Server[],
   act: (session: Session, replica: Server) => Promise<T>,
@@ -40,6 +49,11 @@ export async function atReplicas<T>(
   });
 }
 
+/**
+ * Returns the grants in `fragile` whose object seems to be missing on a replica. `fragile` contains the grants that
+ * fail where their object does not exist. Adds an uncertain entry if the primary has replicas that the issuer cannot
+ * inspect.
+ */
 export async function findDangers(
   primary: Session,
   replicas: readonly Server[],
@@ -51,12 +65,13 @@ export async function findDangers(
     const channels = await readChannels(session);
     const arrives = ({ on }: Grant): boolean =>
       channels?.some((one) => passesFilters(one, namesIn(on).join('.'))) ?? true;
-    // Filters for tables do not apply to the name of a routine.
+    // Replication filters for tables do not apply to routines, so grants on routines always reach the replica.
     const absent = await findAbsent(
       session,
       fragile.filter((one) => arrives(one) || !isOnTable(one)),
     );
-    // A server hides the objects on which the issuer has no privilege.
+    // A server hides objects on which the issuer has no privilege, so an object is certainly missing only if it has
+    // one.
     const own = await readGrants(session);
     return absent.map((one) => ({
       replica: name,
@@ -69,7 +84,10 @@ export async function findDangers(
   return [...seen.flat(), ...(fed.length > seen.length ? [unseen] : [])];
 }
 
-/** RETAIN CURRENT PASSWORD fails where the account has another plugin, or no password. */
+/**
+ * Throws if adding a second password to `accounts` would stop replication. RETAIN CURRENT PASSWORD fails on a replica
+ * where the account has a different plugin or no password.
+ */
 export async function assertCanRetain(
   replicas: readonly Server[],
   user: string,
@@ -87,7 +105,10 @@ export async function assertCanRetain(
   });
 }
 
-/** A rotation would wait forever for a replica that has the login, and gets no changes to it. */
+/**
+ * Throws if a replica that is not ignored has the user, but a filter keeps account changes from reaching it. A rotation
+ * would wait forever for that replica.
+ */
 export async function assertChangesArrive(primary: Session, replicas: readonly Server[], user: string): Promise<void> {
   const awaited = replicas.filter(({ isIgnored }) => !isIgnored);
   if (awaited.length === 0) return;
@@ -101,6 +122,7 @@ export async function assertChangesArrive(primary: Session, replicas: readonly S
   });
 }
 
+/** Returns a warning for each replica that a rotation would wait for because its replication is stopped or filtered. */
 export async function warnOfBlockages(replicas: readonly Server[], user: string): Promise<string[]> {
   const awaited = replicas.filter(({ isIgnored }) => !isIgnored);
   const found = await atReplicas(awaited, async (session, { name }) => {
@@ -112,7 +134,11 @@ export async function warnOfBlockages(replicas: readonly Server[], user: string)
   return found.flat();
 }
 
-/** A replica that lacks one of the `established` users was set up without the login, so no program uses it. */
+/**
+ * Returns the reason why the rotation must wait for this replica, which includes being unreachable. Returns `undefined`
+ * if the replica accepts the new `login`, is ignored, or lacks one of the `established` users. In the last case, the
+ * replica was set up without the login, so no program can be using it there.
+ */
 export async function findLag(
   { primary }: Servers,
   replica: Server,
@@ -121,7 +147,7 @@ export async function findLag(
   established: readonly string[],
 ): Promise<string | undefined> {
   if (replica.isIgnored) return undefined;
-  const look = async (session: Session): Promise<string | undefined> => {
+  const checkReplica = async (session: Session): Promise<string | undefined> => {
     if (await accepts(session, login))
       return refillCache(session, replica, old.user === login.user ? [old, login] : [login]).then(() => undefined);
     for (const user of established) if ((await readAccounts(session, user)).length === 0) return undefined;
@@ -133,7 +159,7 @@ export async function findLag(
     );
   };
   return replica
-    .connect(look)
+    .connect(checkReplica)
     .catch(
       (error: unknown) =>
         `${replica.name} does not respond (${describeError(error)}); start it, or add it to the setting ignore_replicas`,

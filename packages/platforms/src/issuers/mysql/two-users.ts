@@ -1,4 +1,12 @@
-/** Users take turns. The issuer copies one to the other, and locks the one that programs have left. */
+/**
+ * The MySQL rotation method for several users in `logins`. The old and the new password belong to different users:
+ * 1. `create` copies the current user's accounts and grants to the next user, and unlocks it with the new password.
+ * 2. Programs move to that user.
+ * 3. `end` locks the old user and replaces its password with an unusable hash. `enable` undoes this for a rollback.
+ *
+ * The first user in `logins` is the original one. With `returns`, the second pass of a rotation moves programs back to
+ * it.
+ */
 import type { Login } from '@rollcall/core/internal/credentials';
 import type { Attempt } from '../../issuer.ts';
 import type { IssuerContext } from '../../issuer-provider.ts';
@@ -25,6 +33,11 @@ import { findFragile } from './safe-grants.ts';
 import { endSessions } from './sessions.ts';
 import { runAll, type Servers, type Session } from './sql.ts';
 
+/**
+ * Returns the method. Its `check` and `create` throw if the next user can already log in, because something else may be
+ * using it. Its `end` does nothing while a value that must keep working has the same user, and throws `NotYet` while a
+ * replica that is not ignored still accepts the user.
+ */
 export function createTwoUsers(
   { primary, replicas }: Servers,
   logins: readonly string[],
@@ -35,6 +48,7 @@ export function createTwoUsers(
   const nextUser: Method['nextUser'] = ({ user }, { returns }) =>
     returns && user !== original ? original : (others.find((name) => name !== user) ?? original);
 
+  /** Runs all checks for a copy. Returns the account pairs, and in `open` those that get the new password. */
   const prepare = async (
     session: Session,
     before: Login,
@@ -46,10 +60,11 @@ export function createTwoUsers(
       throw new Error(`${used} can log in, so it may be in use; if it is not, run ${ALTER_USER} ${used} ACCOUNT LOCK`);
     const pairs = await pairAccounts(session, before.user, user);
     const open = chooseOpen(pairs, before.password);
-    // Operators manage the original user, so a copy could undo what they have granted or revoked meanwhile.
+    // Operators manage the original user. Require equal grants instead of copying, which could undo what they have
+    // granted or revoked in the meantime.
     if (course.returns && user === original && pairs.some(({ target }) => target)) assertEqual(session, pairs);
     await assertCanCopy(session, pairs);
-    // No replica may keep a leaked password alive at the primary.
+    // Skip this after a leak: a problem on a replica must not keep the leaked password valid on the primary.
     const danger = course.isLeak ? undefined : (await dangersOf(session, pairs)).find(({ isCertain }) => isCertain);
     if (danger !== undefined)
       throw new Error(
@@ -93,7 +108,7 @@ export function createTwoUsers(
       const { pairs, open } = await prepare(session, before, course);
       for (const pair of pairs) await copyAccount(session, pair);
       assertEqual(session, await pairAccounts(session, before.user, next.user));
-      // Last, so that a replica that knows the password also has the grants.
+      // Unlock last, so that a replica that has the new password also has the grants.
       await unlock(
         session,
         open.map(({ source, name }) => ({ ...source, name })),
@@ -115,7 +130,7 @@ export function createTwoUsers(
       const failures: unknown[] = [];
       await primary.connect((session) => lock(session, user, isUrgent)).catch((error: unknown) => failures.push(error));
       await atReplicas(replicas, async (session, { name, isIgnored }) => {
-        // A session can hold a lock that stops replication.
+        // Close sessions before the check too, because a session can hold a lock that stalls replication.
         if (isUrgent) await endSessions(session, user);
         if (isIgnored) return;
         if (await canLogIn(session, user))
@@ -129,9 +144,13 @@ export function createTwoUsers(
   };
 }
 
-/** The accounts and their grants stay, for the views, routines, triggers and events that run as this user. */
+/**
+ * Locks all accounts of the user, and replaces their passwords with an unusable hash. The hash records whether the
+ * account was already locked, so that `enable` does not undo an operator's lock. If `isUrgent`, also closes the user's
+ * sessions. The accounts and their grants remain, for the views, routines, triggers and events that run as this user.
+ */
 async function lock(session: Session, user: string, isUrgent: boolean): Promise<void> {
-  // A session can hold a lock that ALTER USER waits for. If this fails, the accounts must still be locked.
+  // Close sessions first, because one can hold a lock that ALTER USER waits for. Lock the accounts even if this fails.
   if (isUrgent) await endSessions(session, user).catch(() => undefined);
   for (const account of await readAccounts(session, user)) {
     const { name, plugin, hash, isLocked } = account;
