@@ -1,4 +1,8 @@
-/** Rotation: phases, assignments, evidence, blockers, batches and deadlines. */
+/**
+ * The public exports for rotations: phases, assignments, evidence, blockers, batches and deadlines. A rotation replaces
+ * one version of a secret with the next, in the phases accept, switch, observe and disable. This code only makes
+ * decisions. The hub gathers the facts, and stores and applies the results. Start reading at `model/phases.ts`.
+ */
 
 export * from '../legacy/callers.ts';
 export * from '../legacy/pacing.ts';

@@ -67,7 +67,7 @@ export function allowsCutover({
   return isSent && !isCheckedElsewhere;
 }
 
-/** Returns whether nothing has changed on any host yet, so that a pause or the allowed hours can still stop the cutover. */
+/** Returns whether no host has changed yet, so that a pause or the allowed hours can still delay the cutover. */
 export function isPreparation({ name }: CutoverStep): boolean {
   return name === 'testing' || name === 'preparing';
 }

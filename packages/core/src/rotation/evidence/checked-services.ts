@@ -4,8 +4,10 @@
  * result, and its server may accept only one version at a time. The agent reports what the check covers:
  *
  * - `two_versions`: the server accepts both versions at once, like any probed service.
- * - `one_version`: the server has not been seen to accept both. It may learn the new version only when its host switches.
- * - `front`: a front (Rollcall's proxy) accepts both versions for the server, and reports callers as a separate service.
+ * - `one_version`: the server has not been seen to accept both. It may learn the new version only when its host
+ *   switches.
+ * - `front`: a front (Rollcall's proxy) accepts both versions for the server, and reports callers as a separate
+ *   service.
  * - `health`: the command also succeeds with a wrong value, so it verifies no version.
  *
  * For a vendor's key, the hub treats `one_version` as `vendor`: only the operator can give that server a version.

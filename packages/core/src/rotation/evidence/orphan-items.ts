@@ -1,4 +1,10 @@
-/** What the stores and services without an agent mean for a rotation. */
+/**
+ * Reports "orphans" as unverified items of a rotation. An orphan is a store or service that depends on the secret, but
+ * that no agent updates anymore, for example because its host has vanished from an ephemeral pool.
+ *
+ * An unverified item is something that a phase depends on and Rollcall cannot observe. It stops the rotation until an
+ * operator confirms it, unless it has a `warning`, which explains why it only warns.
+ */
 
 import { type Dependent, dependentId } from '../../dependents/dependent.ts';
 import { POOL_PREFIX } from '../../keys/participant.ts';
@@ -7,7 +13,10 @@ import { mayLoseKey } from '../../uses/key-gate.ts';
 import { isExcluded, stayingVersion } from '../model/participant.ts';
 import { isEndingPhase, isRunning, type Rotation } from '../model/phases.ts';
 
-/** What a pool says about its vanished hosts. `unset`: the default on a hub from before 0.4.0. */
+/**
+ * A pool's rule for its vanished hosts. `unset` is the default on a hub from before 0.4.0, and `deleted` means that the
+ * pool was removed. Only `stop` stops rotations.
+ */
 export type PoolRule = 'stop' | 'warn' | 'unset' | 'deleted';
 
 export interface OrphanItem {
@@ -15,7 +24,7 @@ export interface OrphanItem {
   readonly code: string;
   readonly place?: string;
   readonly count?: number;
-  /** Why the item only warns. */
+  /** Why the item only warns. Absent if the item stops the rotation. */
   readonly warning?: string | undefined;
 }
 
@@ -23,16 +32,19 @@ export interface OrphanEvidence {
   /** The stores and the vanished services of the secret. */
   readonly dependents?: readonly Dependent[];
   readonly ruleOf?: (pool: string) => PoolRule;
-  /** An earlier release has created the hub. */
+  /** Whether orphaned stores only warn, because a release before 0.4.0 set up the hub. */
   readonly storesOnlyWarn?: boolean;
-  /** See `SecretKind`. */
+  /** Whether stored data cannot be read without the secret. See `SecretKind`. */
   readonly locksData?: boolean;
 }
 
 const ON_OLDER_HUB =
   'The hub was set up before Rollcall 0.4.0. To make such stores stop rotations, set `unverified: stop` on the hub.';
 
-/** Without `rotation`: what the next one would find in any phase. */
+/**
+ * Returns the items for the orphans that the rotation's current phase affects. Vanished services with the same pool and
+ * name share one item. Without `rotation`, it returns what the next rotation would find in any phase.
+ */
 export function findOrphanItems(evidence: OrphanEvidence, rotation?: Rotation): OrphanItem[] {
   const { dependents = [], ruleOf, storesOnlyWarn } = evidence;
   const excluded = new Set(rotation?.excluded);
@@ -69,7 +81,10 @@ export function findOrphanItems(evidence: OrphanEvidence, rotation?: Rotation): 
   return items;
 }
 
-/** A vanished host may return with data that nothing has re-encrypted. */
+/**
+ * Returns whether ending this phase could take an encryption key away from a vanished service, without an operator's
+ * confirmation. The host may return with data that was never re-encrypted.
+ */
 function wouldLoseKey(
   { kind, pool }: Dependent,
   { locksData, ruleOf }: OrphanEvidence,
@@ -87,14 +102,16 @@ function codeOfStore({ host, health }: Dependent): string {
   return health === 'orphaned' ? 'store_orphaned' : 'store_excluded';
 }
 
-/** An acceptance under this name also covers the hosts that vanish later. */
+/** Returns the name `pool:POOL/SERVICE`. An acceptance under this name also covers hosts that vanish later. */
 export function inPool({ pool, name }: Pick<Dependent, 'pool' | 'name'>): string {
   return `${POOL_PREFIX}${pool}/${name}`;
 }
 
+/** Returns whether the rotation, in its current phase, matters to this orphan. */
 function isAffected({ kind, host, version, sinceMs = 0, checksTokens }: Dependent, rotation: Rotation): boolean {
   if (!isRunning(rotation) && sinceMs > rotation.phaseStartedAtMs) return false;
-  // A service never lost the old version, and a store has the new one only if an agent wrote it during this rotation.
+  // The old version stays, as in a rollback. A service never lost that version, and a store has the new one only if an
+  // agent wrote it during this rotation.
   if (stayingVersion(rotation) === rotation.from) return kind === 'store' && sinceMs > rotation.startedAtMs;
   const mayVerify = kind === 'service' || checksTokens === true || host === null;
   // A verifier that has the new version still accepts the leaked one.
@@ -102,16 +119,21 @@ function isAffected({ kind, host, version, sinceMs = 0, checksTokens }: Dependen
   return version !== rotation.to && (mayVerify || rotation.phase !== 'accept');
 }
 
-/** An item stops only the phase whose end would harm the dependent. */
+/**
+ * Returns why the item only warns, or `undefined` if it stops the rotation. An item stops only a phase whose end would
+ * harm the dependent.
+ */
 function whyOnlyWarn({ kind, health }: Dependent, { reason, phase }: Rotation, isLeftOut: boolean): string | undefined {
   if (reason === 'leak') return 'After a leak, a rotation does not wait for a store or service without an agent.';
-  // Removing a host excludes it too, which is no decision about its stores.
+  // Removing a host also excludes it, but that is not a decision about the host's stores, so orphaned stores still
+  // count.
   if (isLeftOut && (kind === 'service' || health !== 'orphaned')) return 'The rotation excludes the host.';
   if (phase === 'accept') return undefined;
   if (kind === 'service') return 'Callers have switched already.';
   return phase === 'observe' || phase === 'reverting' ? undefined : 'The version is disabled already.';
 }
 
+/** Returns why the pool's rule lets rotations continue without its vanished hosts, or `undefined` if it stops them. */
 export function describeRule(pool: string, rule: PoolRule = 'stop'): string | undefined {
   const optIn = `To stop them instead: \`rollcall pool set ${pool} --vanished-hosts stop\``;
   return {

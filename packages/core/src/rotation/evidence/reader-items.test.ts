@@ -16,7 +16,7 @@ it.each<[string, Partial<Rotation>, number, boolean]>([
   ['from the start of a long wait for the version', startedBefore(60), 59, false],
   ['of the first leg, on the way back', secondPass, 60, true],
   ['of the day before, on the way back', secondPass, 1_440, false],
-])('judges in accept a search %s', (_when, changes, minutes, counts) => {
+])('in the accept phase, evaluates a search %s', (_when, changes, minutes, counts) => {
   const rotation = tokenRotation('accept', { startedAtMs: NOW_MS, phaseStartedAtMs: NOW_MS, ...changes });
   const unconnected = [{ name: 'web.service', version: rotation.from, isGuess: false, isListed: true }];
   const scan = { ...nothingSkipped, askedAtMs: NOW_MS - minutes * MINUTE_MS, copies: [], more: 0, unconnected };

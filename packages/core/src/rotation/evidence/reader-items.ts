@@ -1,4 +1,11 @@
-/** Items about programs that would keep the old version, because nothing gives them the new one. */
+/**
+ * Reports programs that would keep the old version after a rotation, because they are not connected to Rollcall and so
+ * never receive the new version. The agents' searches find such "readers". This file also reports secrets and hosts
+ * that have no connected program at all.
+ *
+ * The results are unverified items, which stop the rotation until an operator confirms them, unless they have a
+ * `warning`.
+ */
 import { limits } from '../../limits.ts';
 import { type HostScan, isExcluded, type Participant, retiringVersion } from '../model/participant.ts';
 import { isSecondPass } from '../model/passes.ts';
@@ -8,7 +15,10 @@ import { hostOfParticipant } from './turnover.ts';
 
 export interface ReaderEvidence {
   readonly participants: readonly Participant[];
-  /** The secret is from before 0.6, and its operator has not opted in. */
+  /**
+   * The secret was created before 0.6, and its operator has not opted in to stricter rotations. Some items then only
+   * warn.
+   */
   readonly hasOldSetup?: boolean;
 }
 
@@ -24,18 +34,25 @@ type Reader = NonNullable<HostScan['unconnected']>[number];
 const OLD_SETUP =
   'The secret was created before Rollcall 0.6.0. To make this item stop rotations, set `unverified: stop` on the hub.';
 const NAMED_READERS = 5;
-/** A rotation can wait days for its new value. */
+/** The maximum age of a search at the start of the accept phase. A rotation can wait days for its new value. */
 const RECENT_MS = 600_000;
 const URGENT = 'A rotation with a deadline does not wait for this.';
 
-/** Whether accept ends only after the hosts with systemd were searched. A deadline must leave hosts time to switch. */
+/**
+ * Returns whether the rotation is in an accept phase that waits for a search of the hosts with systemd. A rotation
+ * after a leak or with a deadline does not wait, because it must leave hosts time to switch.
+ */
 export function awaitsReaders({ phase, reason, terms }: Rotation): boolean {
   return phase === 'accept' && reason !== 'leak' && terms.deadlineMs === null;
 }
 
 /**
- * Since when a search counts for the readers of this phase. Accept needs only the old version, so a search counts from
- * the rotation's start. The way back of a login relies on the search with which its first leg has ended observe.
+ * Returns the earliest time at which a search must have been requested to count in this phase. That is normally the
+ * start of the phase.
+ *
+ * The accept phase looks only for the old version, so it also uses a search from up to ten minutes earlier within the
+ * same rotation. The second pass of a database rotation reuses the search with which its first pass ended the observe
+ * phase.
  */
 export function readersDueMs(rotation: Rotation): number {
   const { phase, startedAtMs, phaseStartedAtMs } = rotation;
@@ -44,7 +61,11 @@ export function readersDueMs(rotation: Rotation): number {
   return Math.min(phaseStartedAtMs, Math.max(startedAtMs, phaseStartedAtMs - RECENT_MS));
 }
 
-/** In the phases of `searchedIn`, a listed copy is a blocker, so only the other readers are items. */
+/**
+ * Returns the items for unconnected readers in the phases `accept`, `observe` and `reverting`, and none in other
+ * phases. In the phases listed in `searchedIn`, a listed copy is already a blocker, so only the other readers become
+ * items.
+ */
 export function findReaderItems(
   rotation: Rotation,
   evidence: ReaderEvidence,
@@ -52,17 +73,23 @@ export function findReaderItems(
 ): ReaderItem[] {
   const { phase, excluded } = rotation;
   if (!['accept', 'observe', 'reverting'].includes(phase)) return [];
-  const left = new Set(excluded);
+  const excludedIds = new Set(excluded);
   const hosts = evidence.participants.filter(
-    ({ id, scan }) => !isExcluded(id, left) && scan !== null && scan.askedAtMs >= readersDueMs(rotation),
+    ({ id, scan }) => !isExcluded(id, excludedIds) && scan !== null && scan.askedAtMs >= readersDueMs(rotation),
   );
-  const counts = ({ version, isListed }: Reader): boolean =>
+  const isRelevant = ({ version, isListed }: Reader): boolean =>
     version === retiringVersion(rotation) && !(isListed && searchedIn.includes(phase));
-  const items = [...findNothingConnected(rotation, evidence), ...hosts.flatMap((one) => ofHost(one, counts, evidence))];
+  const items = [
+    ...findNothingConnected(rotation, evidence),
+    ...hosts.flatMap((one) => ofHost(one, isRelevant, evidence)),
+  ];
   return phase === 'accept' && !awaitsReaders(rotation) ? items.map((item) => ({ ...item, warning: URGENT })) : items;
 }
 
-/** From the last search. A unit whose name is now that of a service was probably connected since. */
+/**
+ * Returns the items that a rotation would find, based on each host's last search. It leaves out a unit whose name is
+ * now the name of a service, because that unit was probably connected since the search.
+ */
 export function predictReaderItems(secret: string, evidence: ReaderEvidence): ReaderItem[] {
   const ofHosts = evidence.participants.flatMap((host) => {
     const services = (host.tokenFiles ?? []).flatMap(({ programs = [] }) => programs.map(({ service }) => service));
@@ -73,9 +100,13 @@ export function predictReaderItems(secret: string, evidence: ReaderEvidence): Re
   return [...findNothingConnected({ secret, excluded: [] }, evidence), ...ofHosts];
 }
 
-function ofHost(host: Participant, counts: (reader: Reader) => boolean, { hasOldSetup }: ReaderEvidence): ReaderItem[] {
+function ofHost(
+  host: Participant,
+  isRelevant: (reader: Reader) => boolean,
+  { hasOldSetup }: ReaderEvidence,
+): ReaderItem[] {
   if (host.kind !== 'host' || host.isReleased || isEvicted(host)) return [];
-  const readers = host.scan?.unconnected?.filter(counts) ?? [];
+  const readers = host.scan?.unconnected?.filter(isRelevant) ?? [];
   const stopping = new Set(readers.flatMap(({ name, isGuess }) => (isGuess && hasOldSetup ? [] : name)));
   return [...Map.groupBy(readers, ({ name }) => stopping.has(name))].map(([stops, same]) => ({
     who: host.id,
@@ -85,7 +116,7 @@ function ofHost(host: Participant, counts: (reader: Reader) => boolean, { hasOld
   }));
 }
 
-/** It has no process ids, so an acceptance also fits the next rotation. */
+/** Describes the readers without process ids, so that an operator's acceptance also matches in the next rotation. */
 function describeReaders(readers: readonly Reader[]): string {
   const names = [...new Set(readers.map(({ name }) => name))].sort();
   const [file] = readers.flatMap((reader) => reader.file ?? []).sort();
@@ -95,8 +126,11 @@ function describeReaders(readers: readonly Reader[]): string {
 }
 
 /**
- * Reports a secret, or a named group of hosts, that no program has. Without systemd, a host may have the agent as a
- * library, which needs no token file. A listener checks a token, but no login.
+ * Returns `no_program` if no program is connected to the secret. Otherwise it returns `host_unconnected` for each host
+ * or pool that an operator listed as a user of the secret, but that has no connected program.
+ *
+ * It reports nothing if no host has systemd, because such hosts may use the agent as a library, which needs no token
+ * file. An agent's listener counts as a program for a token, but not for a login.
  */
 function findNothingConnected(
   { secret, excluded }: Pick<Rotation, 'secret' | 'excluded'>,
@@ -113,12 +147,12 @@ function findNothingConnected(
   );
   const warning = hasOldSetup ? OLD_SETUP : undefined;
   if (connected.length === 0) return [{ who: secret, code: 'no_program', warning }];
-  const left = new Set(excluded);
+  const excludedIds = new Set(excluded);
   const users = new Set(connected.map(({ id }) => hostOfParticipant(id)));
-  // What a search has found has its own item or blocker.
+  // Anything that a search has found already has its own item or blocker.
   const isExplained = ({ id, scan }: Participant): boolean =>
     users.has(id) || issuer?.id === `issuer:${id}` || Boolean(scan?.copies.length || scan?.unconnected?.length);
-  const named = present.filter(({ id, kind }) => kind === 'host' && !isExcluded(id, left));
+  const named = present.filter(({ id, kind }) => kind === 'host' && !isExcluded(id, excludedIds));
   return [...Map.groupBy(named, ({ namedAs }) => namedAs)].flatMap(([who, hosts]) =>
     who === undefined || hosts.some(isExplained) ? [] : { who, code: 'host_unconnected', warning },
   );

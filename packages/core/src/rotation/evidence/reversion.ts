@@ -1,6 +1,9 @@
 /**
- * Decides whether a host has reverted: it uses an older version of a secret than it had. The result is only reported to
- * operators. No trust decision and no phase depends on it, because anyone with an old shared token can name any host.
+ * Detects that a host has "reverted": it uses an older version of a secret than it used before, for example after its
+ * disk was restored. The hub passes each use of a version through `noteVersionUse`.
+ *
+ * The result is only reported to operators. No trust decision and no phase depends on it, because anyone with an old
+ * shared token can claim to be any host.
  */
 import { limits } from '../../limits.ts';
 
@@ -10,9 +13,9 @@ export const REVERSION_REFRESH_MS = 300_000; // 5 min
 export interface VersionUse {
   readonly secret: string;
   readonly version: number;
-  /** The hub authenticated the host. Otherwise the request only named it. */
+  /** Whether the hub authenticated the host. Otherwise the request only claimed to come from it. */
   readonly verified: boolean;
-  /** The request had only a shared token, so it came from another program than the agent. */
+  /** Whether the request carried only a shared token, which means that it came from a program other than the agent. */
   readonly isTokenOnly: boolean;
   readonly address: string;
   readonly incarnation: number;
@@ -25,8 +28,9 @@ export interface UsedVersion {
   readonly secret: string;
   /** The last version that the host used without having reverted. */
   readonly had: number;
+  /** Whether the use of `had` came from an authenticated host. */
   readonly isHadVerified: boolean;
-  /** A recent use of an older version, and the time of the first one. */
+  /** A recent use of an older version, with the time of the first such use. `null` if there is none. */
   readonly reversion: (VersionUse & { readonly sinceMs: number }) | null;
 }
 
@@ -44,18 +48,22 @@ export interface UsingHost {
   readonly isOnline: boolean;
 }
 
-/** Returns `before` itself if there is nothing to store, so that repeated requests cause no writes. */
+/**
+ * Returns the host's record for the secret, updated with one use of a version. The use can raise the recorded version,
+ * record a reversion, or clear one. Returns `before` itself if nothing changes, so that repeated requests cause no
+ * writes.
+ */
 export function noteVersionUse(
   before: UsedVersion | undefined,
   use: VersionUse,
   secret: SecretState,
   host: UsingHost,
 ): UsedVersion | undefined {
-  // Such a version is never reported, and recording it would cause a write with each request.
+  // A version that was rolled back is never reported, and recording it would cause a write with each request.
   if (isRolledBack(use.version, secret)) return before;
   const isAccepted = secret.accepted.includes(use.version);
   const isAssigned = use.verified && use.version === host.assigned;
-  if (before === undefined || isRolledBack(before.had, secret)) return isAccepted ? adopt(use, null) : before;
+  if (before === undefined || isRolledBack(before.had, secret)) return isAccepted ? recordOfUse(use, null) : before;
   if (use.version < before.had && !isAssigned) {
     // During a rotation, the agent and other programs of a host switch at different times.
     const mayLag = use.verified ? !before.isHadVerified : host.isOnline;
@@ -66,11 +74,13 @@ export function noteVersionUse(
   const isNews = use.verified
     ? use.version !== before.had || !before.isHadVerified
     : use.version !== before.had && !host.isOnline;
-  if (isNews) return adopt(use, reversion);
+  if (isNews) return recordOfUse(use, reversion);
   return reversion === before.reversion ? before : { ...before, reversion };
 }
 
-/** A rollback ends a report at once, because the older version is the right one again. */
+/**
+ * Returns whether the host counts as reverted. A rollback clears that at once, as the older version is correct again.
+ */
 export function isReverted({ had, reversion }: UsedVersion, secret: SecretState): boolean {
   return reversion !== null && reversion.version < had && !isRolledBack(had, secret);
 }
@@ -79,27 +89,32 @@ function isRolledBack(version: number, { current, staying }: SecretState): boole
   return version > current && version !== staying;
 }
 
-function adopt({ secret, version, verified }: VersionUse, reversion: UsedVersion['reversion']): UsedVersion {
+function recordOfUse({ secret, version, verified }: VersionUse, reversion: UsedVersion['reversion']): UsedVersion {
   return { secret, had: version, isHadVerified: verified, reversion };
 }
 
 function withReversion(before: UsedVersion, use: VersionUse): UsedVersion {
   const { reversion } = before;
   if (reversion === null) return { ...before, reversion: { ...use, sinceMs: use.atMs } };
-  // Both steps go in one direction only, so a caller that alternates cannot cause a write with each request.
+  // Prefer a verified use, and then a higher version. Both preferences are one-way, so a caller that alternates cannot
+  // cause a write with each request.
   const isBetter = use.verified === reversion.verified ? use.version > reversion.version : use.verified;
   const isNews = isBetter || ageOf(reversion, use) >= REVERSION_REFRESH_MS;
   return isNews ? { ...before, reversion: { ...use, sinceMs: reversion.sinceMs } } : before;
 }
 
-/** A use by another sender proves no repair: the agent may be healthy while a program next to it has the old token. */
+/**
+ * Returns whether a use of the right version clears the reversion. It does if it comes from the same sender or a new
+ * incarnation of the host, or if the old version has not been seen for `limits.reversionQuietMs`. A use by another
+ * sender alone proves nothing: the agent may be healthy while a program next to it has the old token.
+ */
 function isRepaired(reversion: VersionUse, use: VersionUse): boolean {
   if (use.verified && use.incarnation !== reversion.incarnation) return true;
   const isSameSender = use.isTokenOnly === reversion.isTokenOnly && use.address === reversion.address;
   return isSameSender || ageOf(reversion, use) >= limits.reversionQuietMs;
 }
 
-/** Absolute, because an operator can set the hub's clock back. */
+/** Returns the time between two uses. It is an absolute value, because an operator can set the hub's clock back. */
 function ageOf(earlier: VersionUse, later: VersionUse): number {
   return Math.abs(later.atMs - earlier.atMs);
 }

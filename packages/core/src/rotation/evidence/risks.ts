@@ -1,12 +1,16 @@
-/** Risks that an operator accepts in advance: a kind of missing evidence, for present and future participants. */
+/**
+ * Validates and matches the risks that an operator accepts in advance. An unverified item (something that a phase
+ * depends on, but that Rollcall cannot observe) normally stops a rotation. An accepted risk lets all items with one
+ * code pass within a "scope", such as a pool or a service, including those of hosts that join later.
+ */
 import { parseSecretName } from '../../keys/names.ts';
 import { ALL_HOSTS, POOL_PREFIX, parseExcluded, poolNamedBy } from '../../keys/participant.ts';
 
-/** An operator's decision that some items stop no rotation of one secret. */
+/** An operator's decision that certain unverified items do not stop the rotations of one secret. */
 export interface Acceptance {
   readonly code: string;
   readonly items: readonly AcceptedItem[];
-  /** The only item names a scope, which also covers later hosts and any detail. */
+  /** If set, `items` has one entry, whose `who` is a scope. The scope also covers later hosts and any `detail`. */
   readonly inAdvance?: true;
   readonly reason: string;
   readonly by: string;
@@ -15,9 +19,9 @@ export interface Acceptance {
 
 export interface AcceptedItem {
   readonly who: string;
-  /** Another path or caller on the same host is a new item. */
+  /** Distinguishes items of the same participant, so that another path or caller needs its own acceptance. */
   readonly detail: string;
-  /** `who` is the name of one call (see `nameLastCall`), which matters only to the running rotation. */
+  /** Set if `who` identifies one call (see `nameLastCall`). Such an acceptance matters only to the running rotation. */
   readonly isCall?: true;
 }
 
@@ -44,7 +48,10 @@ const formsOf = {
   verifier: ['service:NAME', 'pool:NAME', 'pool:NAME/SERVICE', 'HOST', 'HOST/SERVICE', 'verifier:NAME'],
 } as const;
 
-/** Only what Rollcall cannot see or cannot prevent. A code that shows a fault, or a caller of the old version, must not be here. */
+/**
+ * The codes that can be accepted in advance, each with the subject that its items are about. It lists only what
+ * Rollcall cannot observe or prevent. Never add a code that shows a fault, or a caller of the old version.
+ */
 const subjects: ReadonlyMap<string, keyof typeof formsOf> = new Map([
   ['no_service', 'secret'],
   ['no_program', 'secret'],
@@ -104,7 +111,10 @@ export interface RiskProblem {
   readonly problem: string;
 }
 
-/** The scope need not exist yet, but it must be able to cover an item with this code. */
+/**
+ * Returns what is wrong with the risk's code, scope or reason, or `undefined` if it is valid. The scope need not exist
+ * yet, but its form must be able to cover an item with this code.
+ */
 export function findRiskProblem({ code, for: scope, reason }: AcceptedRisk): RiskProblem | undefined {
   const subject = subjects.get(code);
   if (subject === undefined)
@@ -115,6 +125,7 @@ export function findRiskProblem({ code, for: scope, reason }: AcceptedRisk): Ris
   return reason.trim() === '' ? { field: 'reason', problem: 'the reason must not be empty' } : undefined;
 }
 
+/** Returns the form of a scope as `formsOf` writes it, such as `pool:NAME/SERVICE`, or `malformed`. */
 function formOf(scope: string): string {
   if (scope === ALL_HOSTS) return scope;
   const [owner = '', service, ...rest] = scope.split('/');
@@ -136,7 +147,7 @@ export interface RiskEvidence {
 
 type FindRisk = (code: string, who: string) => Pick<Acceptance, 'reason' | 'by' | 'atMs' | 'inAdvance'> | undefined;
 
-/** The result finds the decision that has accepted an item in advance. */
+/** Returns a function that finds the advance acceptance that covers an item, or `undefined` if none does. */
 export function findRiskIn({ acceptances, poolOf }: RiskEvidence): FindRisk {
   const byCode = Map.groupBy(
     acceptances.filter(({ inAdvance }) => inAdvance),
@@ -160,14 +171,17 @@ function scopesOf(who: string, poolOf: RiskEvidence['poolOf']): string[] {
   return [...services, ...owners, ALL_HOSTS];
 }
 
-/** A scope for this item that outlasts its host. `undefined`: the code cannot be accepted in advance, or should not be. */
+/**
+ * Returns a scope to suggest for accepting this item, one that remains valid after the item's host is replaced. Returns
+ * `undefined` if the code cannot, or should not, be accepted in advance.
+ */
 export function lastingScope({ code, who }: { readonly code: string; readonly who: string }): string | undefined {
   const subject = subjects.get(code);
-  // One restart ends a pending edit, and a lasting acceptance would also let the next broken one through.
+  // One restart resolves a pending edit, and a lasting acceptance would also let the next broken edit through.
   if (subject === undefined || code === 'edit_pending') return undefined;
   const [owner = '', service] = who.split('/');
   const isLasting = poolNamedBy(owner) !== undefined || (owner.includes(':') && subject !== 'issuer');
   const scope = isLasting ? who : service === undefined ? ALL_HOSTS : SERVICE_PREFIX + service;
-  // Hosts choose these names, and the scope goes into a command.
+  // Validate the scope, because hosts choose these names and the scope is printed in a command.
   return findRiskProblem({ code, for: scope, reason: code }) === undefined ? scope : ALL_HOSTS;
 }

@@ -1,6 +1,7 @@
 /**
- * Lets the phases of a shared token end while the hosts of ephemeral pools come and go. A busy pool always has a host
- * that is starting and one that has just vanished, and none may live for a whole quiet window.
+ * Lets the phases of a shared token's rotation end while hosts join and leave ephemeral pools (groups whose hosts
+ * expire when they stop sending heartbeats). A busy pool always has one host that is starting and one that has just
+ * vanished. It may be that no host lives for a whole "quiet window", the time for which the old version must be unused.
  */
 
 import { POOL_PREFIX } from '../../keys/participant.ts';
@@ -11,19 +12,21 @@ import type { Rotation } from '../model/phases.ts';
 import { needsFix } from '../model/verdict.ts';
 import { quietSinceMs } from './evidence.ts';
 
-/** What the hosts that are gone from a pool have handed in during one rotation. */
+/** The combined last evidence of the hosts that have left a pool during one rotation. */
 export interface Departures {
   readonly pool: string;
-  /** None of them has seen the retiring version since. */
+  /** The time since which none of these hosts has seen the retiring version. */
   readonly quietSinceMs: number;
-  /** How many left a gap in their evidence. */
+  /** How many of these hosts left a gap in their evidence. */
   readonly vanished: number;
 }
 
 export interface Turnover {
   /** The hosts of ephemeral pools. `joinedAtMs` is `null` unless the host began its life by joining the pool. */
   readonly members: ReadonlyMap<string, { readonly pool: string; readonly joinedAtMs: number | null }>;
-  /** Pools that may be partitioned. Their silent hosts block, like any other host. */
+  /**
+   * The pools whose expiry is paused because the network may be partitioned. Their silent hosts block like any other.
+   */
   readonly paused: ReadonlySet<string>;
   readonly departures: readonly Departures[];
 }
@@ -34,12 +37,17 @@ export interface JudgedTurnover {
   readonly vanished: ReadonlyMap<string, number>;
 }
 
-/** `HOST` for `HOST/SERVICE`. */
+/** Returns `HOST` for the id `HOST/SERVICE`, and any other id unchanged. */
 export function hostOfParticipant(id: string): string {
   return id.split('/', 1)[0] ?? id;
 }
 
-/** Takes the blockers of a fleet without turnover, and returns those that remain, not sorted. */
+/**
+ * Adjusts a phase's blockers for ephemeral pools, and returns them unsorted, with the number of vanished hosts.
+ * - A host that has just joined and is only starting does not block, if another host of its pool has passed the phase.
+ * - In `observe` and `reverting`, an offline host that had finished counts as vanished instead of blocking.
+ * - In those phases, each pool blocks until the quiet window has passed for the hosts that have left it.
+ */
 export function judgeTurnover(
   {
     rotation,
@@ -65,14 +73,16 @@ export function judgeTurnover(
   const provenPools = new Set(passed.map(({ id }) => members.get(id)?.pool));
   const vanished = new Map(awaitsQuiet ? departures.map(({ pool, vanished }) => [pool, vanished]) : []);
 
-  const remaining = [...blockersOf].flatMap(([id, own]) => {
-    const [member, parts = []] = [members.get(id), partsOf.get(id)];
+  const remaining = [...blockersOf].flatMap(([id, hostBlockers]) => {
+    const member = members.get(id);
+    const parts = partsOf.get(id) ?? [];
     const host = parts.find(({ kind }) => kind === 'host');
-    if (member === undefined || host === undefined) return own;
+    if (member === undefined || host === undefined) return hostBlockers;
     const isNew = (member.joinedAtMs ?? 0) > Math.max(sinceMs, nowMs - reportedWithinMs);
-    if (isNew && provenPools.has(member.pool) && isOnlyStarting(rotation, host, own)) return [];
-    const isSilent = awaitsQuiet && !paused.has(member.pool) && own.every(({ code }) => code === 'host_offline');
-    if (!isSilent || !parts.every((part) => hadFinished(rotation, part, nowMs - quietWindowMs))) return own;
+    if (isNew && provenPools.has(member.pool) && isOnlyStarting(rotation, host, hostBlockers)) return [];
+    const isSilent =
+      awaitsQuiet && !paused.has(member.pool) && hostBlockers.every(({ code }) => code === 'host_offline');
+    if (!isSilent || !parts.every((part) => hadFinished(rotation, part, nowMs - quietWindowMs))) return hostBlockers;
     vanished.set(member.pool, (vanished.get(member.pool) ?? 0) + 1);
     return [];
   });
@@ -84,7 +94,10 @@ export function judgeTurnover(
   return { blockers: remaining, vanished: new Map([...vanished].filter(([, count]) => count > 0)) };
 }
 
-/** Such a host never had another assignment than the one that the phase requires, and its first reports are not late yet. */
+/**
+ * Returns whether a new host's blockers mean only that its first reports are still to come. Such a host has never had
+ * an assignment other than the one that the phase requires.
+ */
 function isOnlyStarting(rotation: Rotation, host: Participant, blockers: readonly Blocker[]): boolean {
   // A host that joins during the switch phase may have started with the old version.
   if (rotation.phase === 'switch' && !host.switched) return false;
@@ -97,7 +110,7 @@ function isOnlyStarting(rotation: Rotation, host: Participant, blockers: readonl
   });
 }
 
-/** By its last report, the participant no longer needed the retiring version, and neither did its callers. */
+/** Returns whether the participant's last report shows that neither it nor its callers needed the retiring version. */
 function hadFinished(
   rotation: Rotation,
   { provenVersion, tokenFiles, evidence, scan }: Participant,

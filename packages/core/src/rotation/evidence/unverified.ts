@@ -1,4 +1,11 @@
-/** Collects the unverified items of a phase, and marks those that an operator has accepted or that only warn. */
+/**
+ * Collects the unverified items of a rotation's phase. An unverified item is something that the phase depends on, but
+ * that Rollcall cannot observe, such as a service without a probe. It stops the hub from advancing automatically,
+ * unless an operator has accepted it or it only warns.
+ *
+ * Which items apply depends on what the end of the phase "claims": that the new version is accepted, that the retiring
+ * version is unused, or that it no longer gives access.
+ */
 
 import { POOL_PREFIX } from '../../keys/participant.ts';
 import type { SecretKind } from '../../secret-kinds/kind.ts';
@@ -28,7 +35,11 @@ const claimOf: Readonly<Record<Phase, Claim | null>> = {
   rolled_back: 'ended',
 };
 
-/** An ended rotation keeps only the gaps about connections that may still be open, and the dependents that it has cut off. */
+/**
+ * Returns the unverified items of the rotation's current phase, with accepted items and warnings marked. A rotation
+ * that has ended keeps only the items about connections that may still be open, and about dependents that it has cut
+ * off.
+ */
 export function findUnverifiedOf(kind: SecretKind, rotation: Rotation, evidence: TokenEvidence): readonly Unverified[] {
   const claim = claimOf[rotation.phase];
   const drops = findDrops(rotation, evidence.participants);
@@ -36,7 +47,8 @@ export function findUnverifiedOf(kind: SecretKind, rotation: Rotation, evidence:
     return drops.length === 0 ? [] : markAccepted(byPool(drops, evidence), evidence, rotation.phaseStartedAtMs);
   const retiring = retiringVersion(rotation);
 
-  // After a leak, a connection that outlasts the old version may be the attacker's.
+  // After a leak, a connection that outlasts the old version may be the attacker's, so advance acceptances of open
+  // connections do not apply.
   const isContaining = rotation.reason === 'leak' && claim === 'ended';
   const items = kind.findUnverified(claim, rotation, evidence).filter(({ code, version }) => {
     if (code === 'callers_dropped') return false;
@@ -46,20 +58,23 @@ export function findUnverifiedOf(kind: SecretKind, rotation: Rotation, evidence:
   const acceptances = evidence.acceptances.filter(
     ({ inAdvance, code }) => !(isContaining && inAdvance && code.startsWith('connections_')),
   );
-  const judged = { ...evidence, acceptances };
+  const applicable = { ...evidence, acceptances };
   const edits = findEditItems(rotation, evidence.participants);
   const readers = findReaderItems(rotation, evidence, kind.searchedIn);
   return markAccepted(
     [
-      ...byPool([...drops, ...unlessIn(items, readers), ...edits, ...items], judged),
+      ...byPool([...drops, ...unlessIn(items, readers), ...edits, ...items], applicable),
       ...findOrphanItems({ ...evidence, locksData: kind.locksData }, rotation),
     ],
-    judged,
+    applicable,
     rotation.phaseStartedAtMs,
   );
 }
 
-/** What would be unverified in any phase. The items of `unused` include those of the other claims. */
+/**
+ * Returns the items that a future rotation would find in any phase. It evaluates the claim `unused`, whose items
+ * include those of the other claims.
+ */
 export function predictUnverifiedOf(
   kind: SecretKind,
   secret: string,
@@ -74,12 +89,12 @@ export function predictUnverifiedOf(
   return markAccepted([...items, ...findOrphanItems({ ...evidence, locksData: kind.locksData })], evidence, nowMs);
 }
 
-/** A kind may report the same fault as the search for readers, and its own item then counts. */
+/** Returns the reader items that the kind of secret has not already reported for the same participant and code. */
 function unlessIn(ofKind: readonly Item[], readers: readonly Item[]): Item[] {
   return readers.filter(({ who, code }) => !ofKind.some((item) => item.code === code && item.who === who));
 }
 
-/** Whether rotations pass this service of a vanished host. */
+/** Returns whether rotations continue without this service of a vanished host, by the pool's rule or an acceptance. */
 export function isVanishingAccepted(
   service: { readonly pool: string | null; readonly name: string },
   rule: PoolRule,
@@ -90,13 +105,15 @@ export function isVanishingAccepted(
 }
 
 /**
- * Whether these items stop automatic advancing. With a deadline, they only prevent an early disable phase: if hosts
- * waited to switch, the deadline would lock all of them out.
+ * Returns whether an unaccepted item stops the hub from advancing automatically. With a deadline, items stop only the
+ * observe phase, so that the old version is not disabled early. They do not delay the switch, because the deadline
+ * would then lock out all hosts.
  */
 export function waitsForOperator({ phase, terms }: Rotation, items: readonly Unverified[]): boolean {
   return (terms.deadlineMs === null || phase === 'observe') && items.some(({ accepted }) => accepted === undefined);
 }
 
+/** Returns whether the rotation waits for this verifier, and only its own agent probes it, not the hub. */
 export function isOnlySelfReported(
   { id, verifies, hadListener = false, probedBy }: Participant,
   { excluded }: Rotation,
@@ -111,13 +128,17 @@ interface Stop {
   readonly isSelfReported: boolean;
 }
 
-/** The first phase in which a rotation will wait for an operator, although it was told to pass that phase by itself. */
+/**
+ * Returns the first phase that is set to advance automatically, but will wait for an operator, with the items that
+ * cause the wait. Returns `undefined` if there is no such phase.
+ */
 export function predictStop(kind: SecretKind, rotation: Rotation, evidence: TokenEvidence): Stop | undefined {
   const isSelfReported =
     rotation.terms.auto === 'all' && evidence.participants.some((one) => isOnlySelfReported(one, rotation));
   const automatic = { off: [], to_disable: ['accept'], all: ['accept', 'observe'] } as const;
   for (const phase of automatic[rotation.terms.auto]) {
-    // Uses of the old version are normal before the switch, and each rotation searches anew.
+    // Ignore uses of the old version, which are normal before the switch, and `token_not_held`, because each rotation
+    // runs a new search.
     const items = findUnverifiedOf(kind, { ...rotation, phase }, evidence).filter(
       ({ code, version, accepted }) => accepted === undefined && version === undefined && code !== 'token_not_held',
     );
@@ -126,7 +147,10 @@ export function predictStop(kind: SecretKind, rotation: Rotation, evidence: Toke
   return isSelfReported ? { phase: 'observe', items: [], isSelfReported } : undefined;
 }
 
-/** Leaves out what differs between rotations: process ids, addresses of connections, and the service that a caller reached last. */
+/**
+ * Returns the form in which an acceptance identifies an item. It omits what differs between rotations: process ids, the
+ * addresses of connections, and the service that a caller reached last.
+ */
 export function toAcceptedItem({ who, code, place = '', address, userAgent }: Item): AcceptedItem {
   if (['store_orphaned', 'reader_unconnected', 'edit_pending'].includes(code)) return { who, detail: place };
   const path = place.startsWith('/') ? place.replace(/ in process \d+ .*$/, '') : '';
@@ -140,7 +164,7 @@ export function toAcceptedCall(item: Item): AcceptedItem | undefined {
   return who === undefined ? undefined : { who, detail: '', isCall: true };
 }
 
-/** Names the pool instead of an ephemeral host, so that an acceptance also covers the hosts that replace it. */
+/** Replaces each ephemeral host's name with its pool, so that an acceptance also covers the hosts that replace it. */
 function byPool(items: readonly Item[], { ephemeralHosts, acceptances }: TokenEvidence): readonly Item[] {
   if (!ephemeralHosts?.size) return items;
   const findRisk = findRiskIn({ acceptances });
@@ -169,6 +193,11 @@ const FAILING_CALLERS: ReadonlySet<string> = new Set([
   'one_version',
 ]);
 
+/**
+ * Returns the items with `sinceMs` added, and with `accepted` set on those that do not stop the rotation. An item that
+ * an operator has accepted carries that decision. An item that only warns is marked as accepted by the hub, with
+ * `isWarning`.
+ */
 export function markAccepted(
   items: readonly Item[],
   {
@@ -196,8 +225,8 @@ export function markAccepted(
     const call = toAcceptedCall(item);
     return call && CALLER_CODES.map((code) => decisions.get(keyOf(code, call))).find(Boolean);
   };
-  const judged = hasOldIssuer ? items.map(forOldIssuer) : items;
-  return judged.map(({ warning, ...item }) => {
+  const adjusted = hasOldIssuer ? items.map(forOldIssuer) : items;
+  return adjusted.map(({ warning, ...item }) => {
     const mayWarn = warnsBecause !== undefined && !FAILING_CALLERS.has(item.code);
     const reason = warning ?? (mayWarn ? warningReasons[warnsBecause] : undefined);
     const accepted =
@@ -206,7 +235,8 @@ export function markAccepted(
       forPool(item) ??
       forCall(item);
     if (accepted !== undefined) return { ...item, sinceMs, accepted };
-    // A caller that was last seen with the old version is evidence of harm, and stops the rotations of 0.2.0 too.
+    // A caller that was last seen with the old version is evidence of harm, so it never only warns, even for a secret
+    // that was created with 0.2.0.
     if (reason === undefined || item.code === 'caller_not_switched') return { ...item, sinceMs };
     const byHub = { by: 'the hub', reason, atMs: sinceMs };
     return { ...item, sinceMs, accepted: byHub, isWarning: true };

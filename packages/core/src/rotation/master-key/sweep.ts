@@ -1,4 +1,8 @@
-/** Counts the hosts of the registry in one pass, and decides whether the previous master key can be retired. */
+/**
+ * Examines all registered hosts in one pass (a "sweep"), and decides whether the previous version of the master key can
+ * be retired. Hosts authenticate with tokens that are derived from the master key, so retiring a version locks out
+ * every host that still depends on it. A host has "proven" a version once it has authenticated with it.
+ */
 
 import { currentMasterVersion, type MasterVersion, previousMasterVersion } from '../model/master-versions.ts';
 import { hasProven, isEvicted, type RegisteredHost } from '../model/registry.ts';
@@ -14,7 +18,7 @@ type Counter =
   | 'holdingMaster'
   | 'pendingPin';
 
-/** The condition for each counter. One host can be in several. */
+/** The condition for each counter. One host can be counted in several. */
 const counters: Readonly<Record<Counter, (host: RegisteredHost, current: number | null) => boolean>> = {
   notProvenOnCurrent: (host, current) => current === null || !hasProven(host, current),
   unattributed: (host) => host.provenVersion === null,
@@ -28,11 +32,11 @@ const counters: Readonly<Record<Counter, (host: RegisteredHost, current: number 
 
 /** Every counter is a list of host ids, in the order of the registry. */
 export interface Sweep extends Readonly<Record<Counter, readonly string[]>> {
-  /** The number of hosts in the registry, without spare names. */
+  /** The number of hosts in the registry, without spare names, which a join token lists but no machine has used. */
   readonly examined: number;
   /** The ids of all hosts. */
   readonly registry: readonly string[];
-  /** Evicted hosts. They are in no counter. */
+  /** The evicted hosts, which no counter includes. */
   readonly evicted: readonly string[];
   /** The number of pending keys of all hosts together. */
   readonly pendingPins: number;
@@ -40,6 +44,7 @@ export interface Sweep extends Readonly<Record<Counter, readonly string[]>> {
   readonly previousVersion: number | null;
   readonly previousVerifiesUntilMs: number | null;
   readonly previousLeaked: boolean;
+  /** Whether the grace period of the previous version has ended, or there is no previous version. */
   readonly windowClosed: boolean;
 }
 
@@ -65,7 +70,9 @@ export interface StartedSweep {
   end(): Sweep;
 }
 
-/** `sweepRegistry` for a caller that pauses between hosts. Add every host of the registry. */
+/**
+ * Starts an incremental `sweepRegistry`, for a caller that pauses between hosts. Add every host, and then call `end`.
+ */
 export function startSweep(masterVersions: readonly MasterVersion[], nowMs: number): StartedSweep {
   const current = currentMasterVersion(masterVersions)?.version ?? null;
   const previous = previousMasterVersion(masterVersions);
@@ -105,7 +112,10 @@ export function startSweep(masterVersions: readonly MasterVersion[], nowMs: numb
 
 const counterNames = Object.keys(counters) as readonly Counter[];
 
-/** Whether the deadline of the previous version has passed and no host still needs it. */
+/**
+ * Returns whether the previous version's deadline has passed, and every host has proven the current version and has a
+ * usable pinned key. Returns `false` if there is no previous version, or if the registry is empty.
+ */
 export function safeToRetire(sweep: Sweep): boolean {
   return (
     sweep.previousVersion !== null &&
@@ -117,14 +127,14 @@ export function safeToRetire(sweep: Sweep): boolean {
   );
 }
 
-/** Whether `retire --now` would cut off no host. */
+/** Returns whether `retire --now` would cut off no host. Returns `false` without a previous version or any host. */
 export function retireNow(sweep: Sweep): boolean {
   return sweep.previousVersion !== null && sweep.examined > 0 && strandedByRetiring(sweep).length === 0;
 }
 
 /**
- * The hosts that would be cut off if the previous version were refused now, sorted. After a leak, a host that sends the
- * old version again does not count: that may be the attacker.
+ * Returns the sorted ids of the hosts that would be cut off if the previous version were refused now. After a leak, a
+ * host does not count merely because it sends the old version again, since that sender may be the attacker.
  */
 export function strandedByRetiring(sweep: Sweep): readonly string[] {
   const old = sweep.previousLeaked ? [] : sweep.sendsOld;

@@ -1,7 +1,13 @@
-/** Blockers keep a phase from ending. Commands turn their codes into sentences and fixes. */
+/**
+ * Defines blockers: the reasons why a phase of a rotation cannot end yet. Some need only time, and others need a fix. A
+ * blocker is a code with details, from which the commands build a sentence and a remedy.
+ */
 
 export interface Blocker extends Reason {
-  /** A host, a service of a host, a caller, a replica of the hub or a network address. Otherwise the name of the secret, `registry` or `hub`. */
+  /**
+   * What the blocker is about: a host, a service of a host, a caller, a replica of the hub or a network address. If it
+   * is none of these, this is the name of the secret, `registry` or `hub`.
+   */
   readonly who: string;
   readonly sinceMs: number;
 }
@@ -10,24 +16,27 @@ export interface Blocker extends Reason {
 export interface Reason {
   readonly code: BlockerCode;
   readonly version?: number;
-  /** When it happened last: the last heartbeat of an offline host, or the last use of an old version. */
+  /** The time of the last relevant event: the last heartbeat of an offline host, or the last use of an old version. */
   readonly atMs?: number;
   /** When the blocker clears if the old version is not used again. */
   readonly untilMs?: number;
-  /** Who used the old version. */
+  /** The address of the caller that used the old version. `userAgent` is its name. */
   readonly address?: string;
   readonly userAgent?: string;
   readonly tokenFile?: string;
-  /** Of that token file, if it is a managed file. */
+  /** The path of that token file, if it is a managed file. */
   readonly path?: string;
-  /** The host that has the turn to restart the program of the token file. */
+  /** The host whose instance must restart or recover before the program of this token file can restart. */
   readonly waitsFor?: string;
-  /** The path or process name of a copy of the old version, a path that could not be searched, or an issuer's error. With `tokenFile`: the cause. */
+  /**
+   * The path or process name of a copy of the old version, a path that could not be searched, or an issuer's error.
+   * Together with `tokenFile`, it is the cause of that file's problem.
+   */
   readonly place?: string;
   readonly pid?: number;
   /** How many more copies are on the host. */
   readonly more?: number;
-  /** Those of them that the host has named. */
+  /** Those of the further copies that the host has listed. */
   readonly others?: { readonly place: string; readonly pid?: number }[];
   /** The error code that the host reported. */
   readonly problem?: string;
@@ -140,7 +149,7 @@ export type BlockerCode =
   | 'empty_registry'
   | 'token_unassigned';
 
-/** Every healthy rotation has some of these for days. They end when enough time has passed. */
+/** The blockers that clear when enough time has passed. A healthy rotation can have some of them for days. */
 const waitsForTime = [
   'quiet_window',
   'signatures_valid',
@@ -152,7 +161,7 @@ const waitsForTime = [
 ] as const;
 export type TimedCode = (typeof waitsForTime)[number];
 
-/** These end without a person, unless they report an error. */
+/** The blockers that clear without an operator, unless they report an error. */
 export const clearsByItself: ReadonlySet<string> = new Set<BlockerCode>([
   ...waitsForTime,
   'bundle_outdated',
@@ -180,10 +189,12 @@ export const clearsByItself: ReadonlySet<string> = new Set<BlockerCode>([
   'version_unused',
 ]);
 
+/** Returns whether the blocker waits for something other than a period of time. */
 export function isActionable({ code }: Reason): boolean {
   return !(waitsForTime as readonly string[]).includes(code);
 }
 
+/** Returns the fields that identify a token file in a blocker. */
 export function nameFile({
   name,
   path,

@@ -1,4 +1,11 @@
-/** A participant in the rotation of a shared token: a verifier, a caller, or both. */
+/**
+ * Describes the participants in the rotation of a shared token, as the hub knows them. A participant is a verifier (it
+ * checks the token in requests), a caller (it sends the token), or both. The requirements of each phase are evaluated
+ * against these records.
+ *
+ * A "probe" is a test request that shows which versions a verifier accepts. A "scan" is an agent's search for copies of
+ * the token in files and processes.
+ */
 
 import type { WrapperNotes } from '../../run/port-claims.ts';
 import type { Program } from '../../run/programs.ts';
@@ -9,11 +16,15 @@ import { phases, type Rotation, type Side } from './phases.ts';
 import type { RegisteredHost } from './registry.ts';
 
 /**
- * The registered host with what is known about it and this token. Here, `provenVersion` is the version that its
- * assignment tells it to send, once a verifier has seen it do so. `sendsOld`: it has used another version since.
- * `disabled`: it has applied an assignment with the new version only. Replicas and declared callers count as active,
- * fresh and pinned. A service is a program on a host that checks the token. Its id is `HOST/NAME`, and it shares the
- * state of its host.
+ * What the hub knows about one participant and this token. `kind` is one of:
+ * - `host`: a machine with an agent.
+ * - `service`: a program on a host that checks the token. Its id is `HOST/NAME`, and it shares the state of its host.
+ * - `replica`: a process of the hub.
+ * - `caller`: a declared caller without an agent. Like a replica, it always counts as active, fresh and pinned.
+ *
+ * Three inherited fields have a specific meaning here. `provenVersion` is the version that the participant is assigned
+ * to send, once a verifier has seen it do so. `sendsOld` means that it has used another version since. `disabled` means
+ * that it has applied an assignment with only the new version.
  */
 export interface Participant extends RegisteredHost {
   readonly kind: 'host' | 'replica' | 'caller' | 'service';
@@ -29,11 +40,11 @@ export interface Participant extends RegisteredHost {
   readonly hadListener?: boolean;
   /** The listener was closed at the last report. It verifies nothing now, but may open at any time. */
   readonly isClosed: boolean;
-  /** The host reported this service earlier in the rotation but has stopped. The service may still be running. */
+  /** The host reported this service earlier in the rotation, but no longer does. The service may still be running. */
   readonly isGone?: boolean;
   /** Two machines recently used the identity of this service's host. The hub keeps the reports of only one. */
   readonly isCloned?: boolean;
-  /** Callers of this service that sent the retiring version last, by `callerKey`. The others have switched since. */
+  /** The `callerKey` of each caller of this service whose last request used the retiring version. */
   readonly callersBehind?: ReadonlySet<string>;
   /** Whether the hub learns who calls this service. */
   readonly reportsUsage?: boolean;
@@ -59,15 +70,17 @@ export interface Participant extends RegisteredHost {
   readonly probedBy: 'hub' | 'itself';
   /** The result of the latest probe since its current assignment; `null`: none yet. */
   readonly probe: Probe | null;
-  /** Which uses of the retiring version it has seen; `null`: it has not reported. */
+  /** The uses of the retiring version that this verifier has seen, or `null` if it has not reported. */
   readonly evidence: Evidence | null;
-  /** `null`: unknown, because the hub has not heard from the host since its start. */
+  /** The state of the host's token files, or `null` if the hub has not heard from the host since the hub started. */
   readonly tokenFiles: readonly TokenFileState[] | null;
-  /** Present while the host's test of a new database login has not passed. `untested`: the old login fails too. */
+  /**
+   * Present while the host's test of a new database login has not passed. `untested` is set if the old login fails too.
+   */
   readonly loginTest?: { readonly refusal?: string; readonly untested?: string } | undefined;
   /** Its agent can tell which of the running units read a file. */
   readonly seesUnits?: boolean | undefined;
-  /** With `seesUnits`: the host or pool that the operator has named as a user of the token. Absent for `all`. */
+  /** The host or pool that the operator listed as a user of the token. Set only with `seesUnits`, and not for `all`. */
   readonly namedAs?: string | undefined;
   /** The latest search of the host for copies of the token; `null`: none, or the hub does not know of it. */
   readonly scan: HostScan | null;
@@ -76,7 +89,7 @@ export interface Participant extends RegisteredHost {
 export interface Probe {
   readonly accepts: readonly number[];
   readonly refuses: readonly number[];
-  /** The control: the listener refused a random value. Otherwise it may accept anything. */
+  /** Whether the verifier refused a random value. If it did not, it may accept any token. */
   readonly randomRefused: boolean;
   /** When the hub first saw this answer, if it refuses a version. */
   readonly refusedAtMs?: number;
@@ -84,7 +97,7 @@ export interface Probe {
 
 export interface TokenFileState {
   readonly name: string;
-  /** Of a managed file. */
+  /** The path, if this is a managed file. */
   readonly path?: string | undefined;
   /** The file contains the version that the host should send. Compared by digest. */
   readonly isCurrent: boolean;
@@ -96,7 +109,7 @@ export interface TokenFileState {
   readonly checksTokens?: boolean | undefined;
   /** Whether a program restarts when the host switches, and in no other phase. Absent if the agent is too old to say. */
   readonly restartsAtSwitch?: boolean | undefined;
-  /** For a key: its programs get every accepted version. */
+  /** For a key: whether its programs receive every accepted version. */
   readonly hasList?: boolean | undefined;
   /** Its server accepts a second token, so the file is not only for sending. */
   readonly hasSecondary?: boolean | undefined;
@@ -112,17 +125,20 @@ export interface TokenFileState {
           >
         >)[]
     | undefined;
-  /** Each of its programs waits for a turn to restart. */
+  /** Whether each of the file's programs waits for a restart slot from the hub before it restarts. */
   readonly takesTurns?: boolean | undefined;
   /** Readers that may not see what the agent writes. */
   readonly gaps?: readonly CoverageGap[] | undefined;
-  /** The host of the instance that keeps its program from restarting. */
+  /** The host of the instance that prevents this file's program from restarting. */
   readonly waitsFor?: string | undefined;
   /** The service of that instance, if it is down and no restart of it is under way. */
   readonly downService?: string | undefined;
   /** For a store: its error, or the consumers that are behind. */
   readonly cause?: string | undefined;
-  /** For a store: whether it has the list of accepted tokens, and earlier versions that the agent disables. */
+  /**
+   * Set for a store. `listsAccepted` says whether it contains the list of accepted tokens, and `keepsVersions` whether
+   * it keeps earlier versions that the agent disables.
+   */
   readonly store?: { readonly listsAccepted: boolean; readonly keepsVersions: boolean } | undefined;
 }
 
@@ -136,7 +152,7 @@ export interface CoverageGap {
   readonly version?: number;
 }
 
-/** The agent has more of an access log to read. Unlike other gaps, this one needs only time. */
+/** Returns whether the gap means only that the agent has more of an access log to read, which needs only time. */
 export function isCatchingUp({ code }: CoverageGap): boolean {
   return code === 'log_behind';
 }
@@ -145,9 +161,9 @@ export function isCatchingUp({ code }: CoverageGap): boolean {
 export interface ScanCoverage {
   /** Whether the search finished within its time limit. */
   readonly isComplete: boolean;
-  /** How many places were skipped, including those that did not fit in `skipped`. */
+  /** How many locations were skipped, including those that did not fit in `skipped`. */
   readonly unread: number;
-  /** Unreadable paths come first. */
+  /** The skipped locations, with unreadable paths first. */
   readonly skipped: readonly SkippedPlace[];
   /** What else was left out. Absent if the agent is too old to say. */
   readonly gaps?: readonly CoverageGap[] | undefined;
@@ -156,7 +172,7 @@ export interface ScanCoverage {
 interface SkippedPlace {
   readonly place: string;
   readonly reason: 'unreadable' | 'too_large' | 'protected_process';
-  /** Why an operator dismissed the place; `null`: not dismissed. */
+  /** The reason that an operator gave for dismissing the location, or `null` if it is not dismissed. */
   readonly dismissed: string | null;
 }
 
@@ -165,13 +181,13 @@ export interface HostScan extends ScanCoverage {
   readonly askedAtMs: number;
   /** The phase restarts the host's programs, and the hub requested this scan before they had all restarted. */
   readonly predatesRestart?: boolean;
-  /** Excludes the agent's token files and copies that an operator dismissed. */
+  /** The copies that were found, except the agent's own token files and copies that an operator dismissed. */
   readonly copies: readonly TokenCopy[];
   /** How many more copies the host has found than it reported, for all of its tokens. */
   readonly more: number;
   /** The versions of this token that have unreported copies. Absent if the host did not say, so it can be any. */
   readonly moreOf?: readonly number[] | undefined;
-  /** Absent if the agent is too old to say. */
+  /** What the scan searched. Absent if the agent is too old to say. */
   readonly covered?:
     | {
         readonly paths: readonly string[];
@@ -180,13 +196,13 @@ export interface HostScan extends ScanCoverage {
         readonly processScope?: string | undefined;
       }
     | undefined;
-  /** The copies that an operator has dismissed, and the skipped places, which have no version. */
+  /** The copies and skipped locations that an operator has dismissed. A skipped location has no version. */
   readonly dismissed?: readonly (Partial<TokenCopy> & {
     readonly place: string;
     readonly reason: string;
     readonly by?: string;
   })[];
-  /** The running programs that keep an accepted version, because nothing gives them another. */
+  /** The running programs that have an accepted version, and that Rollcall cannot give another one. */
   readonly unconnected?: readonly UnconnectedReader[];
   /** Copies that only an earlier search has found. */
   readonly gone?: readonly (TokenCopy & { readonly askedAtMs: number })[] | undefined;
@@ -197,9 +213,9 @@ export interface UnconnectedReader {
   readonly version: number;
   /** Absent if the process has the token in its environment or arguments. */
   readonly file?: string | undefined;
-  /** The program does not name the file, or the file has only a hash. */
+  /** Whether the link to the file is uncertain: the program does not refer to it, or it contains only a hash. */
   readonly isGuess: boolean;
-  /** Its copy is in `copies`. */
+  /** Whether the program's copy is listed in the scan's `copies`. */
   readonly isListed: boolean;
 }
 
@@ -210,21 +226,22 @@ export interface TokenCopy {
   readonly pid?: number;
 }
 
-/** The id of a service. Neither part can contain a slash. */
+/** Returns the id of a service, `HOST/NAME`. Neither part can contain a slash. */
 export function serviceId(host: string, name: string): string {
   return `${host}/${name}`;
 }
 
-/** Whether the rotation does not wait for the participant. An excluded host includes its services. */
+/** Returns whether the rotation does not wait for the participant. Excluding a host also excludes its services. */
 export function isExcluded(id: string, excluded: ReadonlySet<string>): boolean {
   return excluded.has(id) || (id.includes('/') && excluded.has(id.slice(0, id.indexOf('/'))));
 }
 
-/** The version that will be disabled: the old one, or the new one during a rollback. */
+/** Returns the version that the rotation will disable: the old one, or the new one during a rollback. */
 export function retiringVersion(rotation: Rotation): number {
   return isRollback(rotation) ? rotation.to : rotation.from;
 }
 
+/** Returns the version that stays in use: the new one, or the old one in a rollback or until the new one exists. */
 export function stayingVersion(rotation: Rotation): number {
   return isRollback(rotation) || awaitsValue(rotation) ? rotation.from : rotation.to;
 }
@@ -233,7 +250,10 @@ function isRollback({ phase }: Rotation): boolean {
   return phase === 'reverting' || phase === 'withdrawing' || phase === 'rolled_back';
 }
 
-/** The versions that a replica of the hub accepts. `oldVerifies`: see `assignmentSets`. */
+/**
+ * Returns the versions that a replica of the hub accepts in this phase. If `oldVerifies` is false, because the old
+ * version's deadline has passed, that is only the new version.
+ */
 export function replicaAccepts(rotation: Rotation, oldVerifies: boolean): readonly number[] {
   if (!oldVerifies) return [rotation.to];
   return phases[rotation.phase].verifierAccepts.map((side: Side) => (side === 'old' ? rotation.from : rotation.to));

@@ -1,4 +1,16 @@
-/** The phases of a rotation. */
+/**
+ * Defines a rotation and its phases. A rotation replaces the version `from` of a secret with the version `to`.
+ * Verifiers (programs that check the secret) and callers (programs that send it) change in this order:
+ *
+ * 1. `planned`: an optional wait, for example for an issuer to create the new version.
+ * 2. `accept`: verifiers begin to accept both versions.
+ * 3. `switch`: callers move to the new version.
+ * 4. `observe`: the hub waits until the old version is no longer used.
+ * 5. `disable`: verifiers stop accepting the old version. The rotation is then `done`.
+ *
+ * A rollback reverses the order. In `reverting`, callers return to the old version. In `withdrawing`, verifiers stop
+ * accepting the new version. The rotation is then `rolled_back`.
+ */
 
 export type Phase =
   | 'planned'
@@ -17,7 +29,7 @@ export type Side = 'old' | 'new';
 export interface PhaseRow {
   /** The next phase; `null` if the rotation has ended. */
   readonly next: Phase | null;
-  /** The phase after a rollback; `null` if there is none. */
+  /** The phase in which a rollback from this phase starts, or `null` if there is none. */
   readonly rollback: Phase | null;
   /** What verifiers accept. */
   readonly verifierAccepts: readonly Side[];
@@ -46,15 +58,19 @@ export const phases: Readonly<Record<Phase, PhaseRow>> = {
   rolled_back: { next: null, rollback: null, verifierAccepts: ['old'], callerSends: stay, switches: false },
 };
 
-/** A `rehearsal` never reaches `disable`: see `rehearsal.ts`. */
+/** Why the rotation runs. A `rehearsal` is a trial that rolls back and never reaches `disable` (see `rehearsal.ts`). */
 export type RotationReason = 'planned' | 'leak' | 'rehearsal';
 
-/** The operator's reason, or the host that refused its delivery and the error code that it reported. */
+/**
+ * Why a rotation is paused. The first form has a reason as text, from an operator or the hub. The second has the host
+ * that refused its delivery, and the error code that it reported.
+ */
 export type PauseReason =
   | {
       readonly reason: string;
+      /** Set if the hub paused the rotation because this verifier refused the new version. */
       readonly refusedBy?: string;
-      /** An operator's pause has taken the place of the one for this verifier. */
+      /** Set if an operator's pause has replaced the hub's pause for this verifier. */
       readonly returnedFor?: string;
     }
   | { readonly host: string; readonly problem: string };
@@ -77,7 +93,7 @@ export interface Rotation {
   /** The first caller that switches; `null`: not chosen yet. */
   readonly canary: string | null;
   readonly terms: RotationTerms;
-  /** The version `to` does not exist: the rotation waits for it in `planned`, or was canceled there. */
+  /** Set if the version `to` does not exist: the rotation waits for it in `planned`, or was canceled in that phase. */
   readonly lacksValue?: true;
 }
 
@@ -88,25 +104,28 @@ export interface RotationTerms {
   readonly auto: Auto;
   /** How many callers switch at a time, or `GROWING_BATCH`. With a deadline, all switch together after the canary. */
   readonly batch: number;
-  /** When the old version is refused even if it is still used; `null`: only when there are no blockers. */
+  /** When the old version is refused even if it is still in use. If `null`, it is refused only once nothing blocks. */
   readonly deadlineMs: number | null;
 }
 
+/** Returns whether the rotation has not reached `done` or `rolled_back`. A paused rotation counts as running. */
 export function isRunning(rotation: Rotation | Pick<Rotation, 'phase'>): boolean {
   return phases[rotation.phase].next !== null;
 }
 
-/** The verifier for which the hub has paused the rotation and returned all hosts to the old version, if any. */
+/**
+ * Returns the verifier whose refusal made the hub pause the rotation and return all hosts to the old version, if any.
+ */
 export function refusingVerifier({ pausedBecause }: Pick<Rotation, 'pausedBecause'>): string | undefined {
   return pausedBecause !== null && 'reason' in pausedBecause ? pausedBecause.refusedBy : undefined;
 }
 
-/** Like `refusingVerifier`, also if an operator has paused the rotation since. */
+/** Like `refusingVerifier`, but also returns the verifier if an operator has paused the rotation since. */
 export function causeOfReturn({ pausedBecause: pause }: Pick<Rotation, 'pausedBecause'>): string | undefined {
   return pause !== null && 'reason' in pause ? (pause.refusedBy ?? pause.returnedFor) : undefined;
 }
 
-/** Whether the end of this phase takes the retiring version away from programs. */
+/** Returns whether the end of this phase takes the retiring version away from programs. */
 export function isEndingPhase({ phase }: Pick<Rotation, 'phase'>): boolean {
   return phase === 'observe' || phase === 'reverting';
 }

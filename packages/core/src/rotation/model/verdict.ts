@@ -1,13 +1,19 @@
-/** Decides whether a phase is proven safe to end. The hub, the command line and the dashboard all show this result. */
+/**
+ * Decides whether a phase of a rotation is proven safe to end, from its blockers and its unverified items (things that
+ * Rollcall cannot observe). The hub, the command line and the dashboard all show this result.
+ */
 import { clearsByItself } from './blocker.ts';
 
-/** `waiting` needs only time, and `blocked` needs a fix. `unverified`: Rollcall cannot tell. */
+/**
+ * `proven`: the phase can end safely. `waiting`: it needs only time. `blocked`: it needs a fix. `unverified`: nothing
+ * blocks it, but it depends on something that Rollcall cannot observe.
+ */
 export type Verdict = 'proven' | 'waiting' | 'blocked' | 'unverified';
 
 interface Coded {
   readonly code: string;
   readonly problem?: string;
-  /** The hub's judgment, in a row of its response. */
+  /** The hub's own verdict on this blocker. It is present if the blocker comes from the hub's response. */
   readonly verdict?: string;
 }
 
@@ -16,16 +22,22 @@ export interface Judgment<B, U> {
   readonly blocked: readonly B[];
   readonly waiting: readonly B[];
   readonly unverified: readonly U[];
-  /** Unverified items that an operator has accepted. They stop nothing, but they are no proof either. */
+  /** Unverified items that are accepted. They do not stop the rotation, but they keep the phase from being `proven`. */
   readonly accepted: readonly U[];
 }
 
-/** A program refuses callers since its restart. Unlike other unverified items, this needs a person before the phase could end. */
+/**
+ * Returns whether the item is an unaccepted `callers_dropped`: a program has been refusing callers since its restart.
+ * Unlike other unverified items, it needs an operator immediately, and not only when the phase could otherwise end.
+ */
 export function isOpenDrop({ code, accepted }: { readonly code: string; readonly accepted?: unknown }): boolean {
   return code === 'callers_dropped' && accepted === undefined;
 }
 
-/** Takes the hub's own lists, or those in its response. */
+/**
+ * Returns the verdict on a phase, with its blockers and unverified items sorted into groups. It accepts either the
+ * hub's internal lists or those in the hub's response.
+ */
 export function judgePhase<B extends Coded, U extends Coded & { readonly accepted?: unknown }>(phase: {
   readonly blockers: readonly B[];
   readonly unverified?: readonly U[] | undefined;
@@ -44,7 +56,7 @@ export function judgePhase<B extends Coded, U extends Coded & { readonly accepte
   };
 }
 
-/** What happens next in a running rotation. The schema of `RotationStatus` describes each value. */
+/** What happens next in a running rotation. `findOutlook` describes each value. */
 export type Outlook =
   | 'paused'
   | 'blocked'
@@ -56,6 +68,18 @@ export type Outlook =
   | 'publishing'
   | 'ready';
 
+/**
+ * Returns what happens next in a running rotation. The first of these that applies wins:
+ * - `paused`: the rotation is paused.
+ * - `blocked`: something needs a fix.
+ * - `held`: the allowed hours delay the next step.
+ * - `waiting`: the blockers need only time.
+ * - `automatic`: the hub is about to advance by itself.
+ * - `unverified`: an operator must confirm an unverified item.
+ * - `awaiting`: the only unaccepted items are callers that the hub waits for until a known time.
+ * - `publishing`: an accepted item says that a JWT key was published only recently (`jwt_key_recent`).
+ * - `ready`: an operator can advance the rotation.
+ */
 export function findOutlook(status: {
   readonly rotation: { readonly reason: string; readonly pausedBecause: object | null };
   readonly blockers: readonly Coded[];
@@ -74,7 +98,11 @@ export function findOutlook(status: {
   return accepted.some(({ code }) => code === 'jwt_key_recent') ? 'publishing' : 'ready';
 }
 
-/** Repeats the hub's judgment if there is one. Otherwise a reported error needs a fix, and so does an unknown code. */
+/**
+ * Returns whether a blocker needs a fix, as opposed to only time. It uses the hub's verdict if the blocker has one.
+ * Otherwise a blocker needs a fix if its code is not in `clearsByItself`, which includes unknown codes, or if it
+ * reports an error.
+ */
 export function needsFix({ code, problem, verdict }: Coded): boolean {
   if (verdict !== undefined) return verdict !== 'waiting';
   return !clearsByItself.has(code) || (problem !== undefined && !inProgress.has(problem));

@@ -1,4 +1,8 @@
-/** The pace of batches. It follows from the state of the hosts, so a restart or another replica loses nothing. */
+/**
+ * Decides how large the next batch of hosts is in the switch phase, and whether it must wait for the previous batch.
+ * `batch.ts` then chooses the hosts. The result follows from the hosts' current state alone, so a restart of the hub or
+ * a change of replica loses nothing.
+ */
 
 import { limits } from '../../limits.ts';
 import { staleAfterMs } from '../../liveness/index.ts';
@@ -10,20 +14,28 @@ import type { Rotation } from '../model/phases.ts';
 import { hasProven, isEvicted } from '../model/registry.ts';
 import type { BatchPolicy } from './batch.ts';
 
-/** As the `batch` of a rotation: one host, then twice as many after each proven batch, up to a quarter of the hosts. */
+/**
+ * The value of a rotation's `batch` that selects growing batches: first one host, and then twice as many after each
+ * successful batch, up to a quarter of the hosts.
+ */
 export const GROWING_BATCH = 0;
 
-/** The size of the batch that follows `proven` hosts. */
+/** Returns the size of the next growing batch, after `proven` of all `hosts` have switched successfully. */
 export function grownBatch(proven: number, hosts: number): number {
   return Math.max(1, Math.min(proven + 1, Math.floor(hosts / 4)));
 }
 
-/** For a drain and a restart. */
+/** How long a host may take to drain and restart a program before its batch counts as failed. */
 const RESTART_MS = 2 * limits.tokenFileReloadTimeoutMaxMs;
 
 /**
- * Any batch waits for the reloads and probes of the last one. While a host has a failed reload or probe, growing batches
- * stay as large as the one in which that host switched.
+ * Returns the size of the next batch, and whether it must still wait (`isSettling`) for the reloads and probes of the
+ * previous batch.
+ *
+ * A size that the operator has fixed does not change. Growing batches stop growing while a host has a failed reload or
+ * probe: they stay as large as the batch in which that host switched. If a checked server accepts only one version,
+ * growing batches become a single batch of all hosts. A `broken` outcome on an online host stops further batches,
+ * except for that single batch.
  */
 export function planGrowth(
   rotation: Rotation,
@@ -68,8 +80,9 @@ export function planGrowth(
 }
 
 /**
- * Hosts whose switch restarts a program that takes no turns: a Kubernetes workload, or a program under an older agent or
- * wrapper. With the oldest agents, that can be any program that checks no tokens.
+ * Returns the hosts whose switch restarts a program that does not wait for a restart slot: a Kubernetes workload, or a
+ * program under an older agent or `rollcall run`. With the oldest agents, that can be any program that does not check
+ * tokens.
  */
 export function findRestarting(participants: readonly Participant[]): ReadonlySet<string> {
   const restarts = ({ tokenFiles }: Participant) =>
@@ -77,7 +90,9 @@ export function findRestarting(participants: readonly Participant[]): ReadonlySe
   return new Set(participants.filter(restarts).map(({ id }) => id));
 }
 
-/** `broken`: a failure that stops all further batches. */
+/**
+ * The result of a switch for one file or check. `failed` stops batches from growing, and `broken` stops them entirely.
+ */
 type Outcome = 'passed' | 'pending' | 'failed' | 'broken';
 
 const IN_PROGRESS: ReadonlySet<string | null> = new Set([
@@ -88,6 +103,7 @@ const IN_PROGRESS: ReadonlySet<string | null> = new Set([
   'pods_updating',
 ]);
 
+/** Returns the outcome of the switch for each token file of the host. */
 function evaluateHost(
   rotation: Rotation,
   host: Participant,
@@ -112,7 +128,7 @@ function evaluateHost(
   });
 }
 
-/** A server that fails its check after the switch would fail on the next host too. */
+/** Returns the outcome of a check after the switch. A failure is `broken`, as it would recur on the next host. */
 function evaluateCheck({ to }: Rotation, service: Participant): Outcome {
   const failure = findCheckFailure(service, to);
   if (failure === null) return 'passed';
@@ -125,7 +141,9 @@ function evaluateProbe({ from, to }: Rotation, { probe, problem, probeError }: P
   return probe.randomRefused && probe.accepts.includes(from) && probe.accepts.includes(to) ? 'passed' : 'failed';
 }
 
-/** For the API, whose `batch` is at least 1: the size of the first batch, and whether later ones are larger. */
+/**
+ * Converts `batch` for the API, where it is at least 1: returns the first batch's size, and whether later ones grow.
+ */
 export function describeBatch(batch: number): { readonly batch: number; readonly grows?: true } {
   return batch === GROWING_BATCH ? { batch: 1, grows: true } : { batch };
 }

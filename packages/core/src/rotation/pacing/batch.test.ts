@@ -125,7 +125,7 @@ describe('batches for shared tokens', () => {
     expect(summary(plan(participants, { canary: 'a', excluded: ['c'] }, 2))).toBe('canary a, switch d');
   });
 
-  it('do not wait for a host that went offline during its turn', () => {
+  it('do not wait for a host that went offline during its batch', () => {
     const participants = [...proven, switching('c', { fresh: false }), waiting('d')];
     expect(summary(plan(participants, { canary: 'a' }, 2))).toBe('canary a, switch d');
   });

@@ -1,4 +1,8 @@
-/** Decides which callers switch to the new version next. */
+/**
+ * Chooses which hosts switch to the new version next, during the switch phase of a rotation. One host, the "canary",
+ * switches first. The others follow in batches, each after the previous batch has been seen to use the new version.
+ * `batch-growth.ts` decides the size of a batch.
+ */
 
 import assert from 'node:assert/strict';
 import { type PauseReason, phases, type Rotation } from '../model/phases.ts';
@@ -18,11 +22,13 @@ export interface BatchPolicy {
    * attacker impersonating the canary could stall until the deadline locks them all out.
    */
   readonly canaryIsOver?: boolean;
-  /** No operator would end the pause for a host that is gone, evicted or excluded. */
+  /**
+   * No operator attends the rotation, so a pause for a host ends by itself if that host is gone, evicted or excluded.
+   */
   readonly isUnattended?: boolean;
   /** The last batch has switched, but has not finished its reloads and probes. */
   readonly isSettling?: boolean;
-  /** A batch has at most one of these callers. */
+  /** The hosts whose switch restarts a program without a restart slot. A batch contains at most one of them. */
   readonly restarting?: ReadonlySet<string>;
   /** Prefer as canary the first host that was last seen after this time, because its next heartbeat is due soonest. */
   readonly canarySeenAfterMs?: number;
@@ -37,8 +43,10 @@ export type Batch =
   | { readonly kind: 'resumed'; readonly host: string };
 
 /**
- * Plans the next batch. `participants` are all hosts of the registry or all that have the token. Callers that have
- * switched are never switched back here.
+ * Returns the hosts to switch now, or a decision to pause or resume the rotation. The list of hosts is empty outside
+ * the switch phase, during a pause, and while the previous batch is unfinished. It never switches a host back.
+ *
+ * `participants` must contain all hosts of the registry, or all hosts that have the token.
  */
 export function planBatch(rotation: Rotation, participants: readonly RegisteredHost[], policy: BatchPolicy): Batch {
   assert(policy.batch === 'everyone' || policy.batch >= 1, 'a batch needs at least one participant');
@@ -72,7 +80,7 @@ export function planBatch(rotation: Rotation, participants: readonly RegisteredH
   // blocks only the end of the phase.
   const isBatchRunning = participants.some((host) => host.switched && isOnline(host) && isAwaited(rotation, host));
   if (isBatchRunning || policy.isSettling === true) return wait;
-  // An offline caller gets its turn when it returns. Otherwise, many could return and switch at once.
+  // An offline host is switched only after it returns. Otherwise many hosts could return and switch at the same time.
   const ready = waiting.filter((host) => isOnline(host) || !isAwaited(rotation, host));
   const restarts = ({ id }: RegisteredHost) => policy.restarting?.has(id) === true;
   const first = ready.find(restarts);
@@ -80,7 +88,11 @@ export function planBatch(rotation: Rotation, participants: readonly RegisteredH
   return { ...wait, participants: allowed.slice(0, policy.batch).map((host) => host.id) };
 }
 
-/** Anyone with the credential of the host can report a refusal. If the host uses the new version, the refusal is obsolete. */
+/**
+ * Returns whether a pause for a host's refused delivery can end. It ends once the host uses the new version, because
+ * anyone with the host's credential can report a refusal. In an unattended rotation, it also ends if the rotation no
+ * longer waits for the host.
+ */
 function isRefusalOver(
   rotation: Rotation,
   host: RegisteredHost | undefined,
@@ -90,7 +102,7 @@ function isRefusalOver(
   return isUnattended ? !isAwaited(rotation, host) : hasProven(host, rotation.to);
 }
 
-/** One fresh host with a pinned key switches first. If it goes offline, another one becomes the canary. */
+/** Chooses the canary: an online host with a pinned key. If the canary goes offline, another host replaces it. */
 function planCanary(rotation: Rotation, participants: readonly RegisteredHost[], policy: BatchPolicy): Batch {
   const canary = participants.find((host) => host.id === rotation.canary);
   if (canary !== undefined && canBeCanary(rotation, canary)) {

@@ -51,7 +51,7 @@ it.each<[Partial<Rotation>, boolean]>([
   [{ excluded: ['holder/mail'] }, false],
   [{ excluded: ['holder', 'next'] }, false],
   [{ excluded: ['holder'], phase: 'done' }, false],
-])('in a rotation with %j, the next host takes over the turn: %s', (changes, expected) => {
+])('in a rotation with %j, the next host takes over the restart slot: %s', (changes, expected) => {
   expect(takesOverTurn('next', 'holder', 'api', rotation(changes))).toBe(expected);
 });
 

@@ -1,6 +1,10 @@
 /**
- * When a program may restart (docs/concepts/restarts.md). The instances of a service share a budget of unavailable ones.
- * An instance restarts in its turn, which ends when it is back and has stayed up. Only a deadline overrides the budget.
+ * Decides when the hub lets a program restart (docs/concepts/restarts.md). The instances of a service share a "restart
+ * budget", the number that may be unavailable at the same time. An instance needs a "restart slot" from the hub, called
+ * a turn in field names, and keeps it until it is healthy again and has stayed up.
+ *
+ * `findRestartObstacle` applies the budget. `isLastMoment` and `skipsRestartQueue` override it, when a deadline is near
+ * or has passed, or the version is otherwise revoked.
  */
 import { type Program, sizeOfBudget } from '../../run/programs.ts';
 import { isRunning, type Rotation } from '../model/phases.ts';
@@ -9,21 +13,29 @@ import type { TokenVersion } from '../versions/disabled-versions.ts';
 
 export interface Instance extends Program {
   readonly host: string;
+  /** Whether the instance has a restart slot. */
   readonly hasTurn: boolean;
-  /** `unknown`: the hub has just started, and a restore or failover may have lost a turn of this host. */
+  /**
+   * `unknown` means that the hub has just started, and a restore or failover may have lost a restart slot of this host.
+   */
   readonly presence: 'online' | 'offline' | 'unknown';
-  /** It did not answer its last probe. Probes pause while it waits for a restart, so that may be outdated. */
+  /** The instance did not answer its last probe. That may be outdated, as probes pause while it waits for a restart. */
   readonly isSilent?: boolean;
-  /** Its host has not reported since the hub gave it a new assignment, so it may have just gone down. */
+  /** The host has not reported since the hub gave it a new assignment, so the instance may have just gone down. */
   readonly isUnheard?: boolean;
-  /** An operator has told a running rotation to continue without it. */
+  /** An operator has told a running rotation to continue without this instance. */
   readonly isExcluded: boolean;
-  /** An operator's command restarts it. So it waits only for turns, and not for instances that are down anyway. */
+  /**
+   * An operator's command requests the restart. The instance then waits only for others that have a restart slot, and
+   * not for instances that are down anyway.
+   */
   readonly isAsked?: boolean;
 }
 
 export interface Peers {
-  /** The other instances of the service. Those with a turn come first, so that a large service needs no full pass. */
+  /**
+   * The service's other instances. Those with a restart slot come first, so that a large service needs no full pass.
+   */
   readonly others: Iterable<Instance>;
   /** The service has at most this many instances. */
   readonly size: number;
@@ -31,11 +43,18 @@ export interface Peers {
   readonly batch: number;
 }
 
-/** The other instance that keeps `own` from restarting now, if any. */
+/**
+ * Returns the instance that prevents `own` from restarting now, or `undefined` if it may restart. It must wait if:
+ * - another instance has failed to restart;
+ * - the budget is used up, where the smallest budget of any instance applies; or
+ * - it is the last healthy instance, its restart would close its port, and another instance is down or unproven.
+ *
+ * The first two do not apply to an instance that is retrying its own failed restart.
+ */
 export function findRestartObstacle(own: Instance, { others, size, batch }: Peers): Instance | undefined {
   const budgets = new Set([own.budget]);
   const down: Instance[] = [];
-  // A deadline gives turns beyond the budget. For a further restart in such a turn, their holders go one after another.
+  // A deadline grants slots beyond the budget. If their holders must restart again, they do so one after another.
   const listAhead = (): Instance[] =>
     own.hasTurn && !own.isExcluded ? down.filter((other) => other.hasTurn && !waitsBehind(other, own)) : down;
   // A retry needs no more room in the budget.
@@ -63,7 +82,10 @@ export function findRestartObstacle(own: Instance, { others, size, batch }: Peer
   return down.find((other) => !waitsBehind(other, own)) ?? unproven;
 }
 
-/** Some fleets always have an offline host, so an instance whose state is unknown uses no budget. It proves no health either. */
+/**
+ * Returns whether the instance's state is unknown. Such an instance uses none of the budget, because some fleets always
+ * have an offline host. It does not count as healthy either.
+ */
 function isUnproven({ state, presence, hasTurn, isSilent, isUnheard }: Instance, own: Instance): boolean {
   // Its host has shut down, which is the same as being offline.
   if (state === 'stopped') return true;
@@ -72,7 +94,11 @@ function isUnproven({ state, presence, hasTurn, isSilent, isUnheard }: Instance,
   return isUnheard === true && state === 'up' && presence === 'online' && !own.isAsked;
 }
 
-/** An instance on the same host may be the unit itself, which the command may repair. */
+/**
+ * Returns whether a restart that an operator requested ignores the other instance. It ignores instances without a slot
+ * that are down, offline or silent. It also ignores one on the same host, unless that is restarting and has not failed,
+ * because it may be the very unit that the command repairs.
+ */
 function isBesideAsked(other: Instance, own: Instance): boolean {
   if (!own.isAsked) return false;
   if (other.hasTurn) return other.host === own.host && hasFailed(other);
@@ -80,8 +106,9 @@ function isBesideAsked(other: Instance, own: Instance): boolean {
 }
 
 /**
- * Returns whether `own` need not wait for `other`, because both would otherwise wait for each other. That happens if both have
- * failed, which a deadline can cause, or if both got their turns while a third instance was healthy and that one has left.
+ * Returns whether `own` need not wait for `other`, because each would otherwise wait for the other. That happens if
+ * both have failed, which a deadline can cause. It also happens if both received their restart slots while a third
+ * instance was healthy, and that instance has since left.
  */
 function waitsBehind(other: Instance, own: Instance): boolean {
   if (own.state === 'failed' && other.state === 'failed') return true;
@@ -89,7 +116,7 @@ function waitsBehind(other: Instance, own: Instance): boolean {
   return own.hasTurn && isWaiting && `${other.host} ${other.id}` > `${own.host} ${own.id}`;
 }
 
-/** It did not come back from a restart, and the next instance would probably not come back either. */
+/** Returns whether the program did not become healthy after a restart. The next instance would probably fail too. */
 export function hasFailed({ state }: Pick<Program, 'state'>): boolean {
   return state === 'failed' || state === 'lost';
 }
@@ -97,7 +124,10 @@ export function hasFailed({ state }: Pick<Program, 'state'>): boolean {
 /** Enough for a program to start after a boot, and to stay up. */
 const RETURN_WITHIN_MS = 120_000;
 
-/** Nothing shows that the restart has ended it, and it may be starting again. It stops other restarts, but needs no person yet. */
+/**
+ * Returns whether a program vanished during its restart less than two minutes ago, without reporting a failure. It may
+ * be starting again, so it blocks other restarts but does not need an operator yet.
+ */
 export function mayStillReturn({ hasVanished, endedAtMs = 0 }: Program, nowMs: number): boolean {
   return hasVanished === true && Math.abs(nowMs - endedAtMs) < RETURN_WITHIN_MS;
 }
@@ -106,17 +136,20 @@ export function mayStillReturn({ hasVanished, endedAtMs = 0 }: Program, nowMs: n
 export interface ProgramSecret {
   /** The newest rotation, running or ended. */
   readonly rotation: Rotation | undefined;
-  /** The host's assignment. */
+  /** The version that the host's assignment tells it to send. */
   readonly send: number | null;
   readonly assignedAtMs: number;
   /** The program needs a restart for this secret, because its host has switched or returned. */
   readonly isDue: boolean;
 }
 
-/** At most this long, and three heartbeats, a restart waits for another secret. */
+/** A restart waits for another secret's switch for at most this long plus three heartbeats. */
 const GATHER_MS = 30_000;
 
-/** Whether another rotation is about to switch the host, so that one restart can serve both. */
+/**
+ * Returns whether a restart should wait because another rotation is about to switch the host, so one restart serves
+ * both.
+ */
 export function awaitsOtherSecret(secrets: readonly ProgramSecret[], nowMs: number, heartbeatMs: number): boolean {
   const sinceMs = Math.max(...secrets.filter(({ isDue }) => isDue).map(({ assignedAtMs }) => assignedAtMs));
   if (Math.abs(nowMs - sinceMs) >= GATHER_MS + 3 * heartbeatMs) return false;
@@ -127,10 +160,10 @@ export function awaitsOtherSecret(secrets: readonly ProgramSecret[], nowMs: numb
   });
 }
 
-/** For a program that has not been measured. */
+/** The assumed duration of a restart that has not been measured. */
 export const USUAL_RESTART_MS = 30_000;
 
-/** Whether a program must begin now to have the new version before a deadline ends the old one. */
+/** Returns whether a program must restart now to have the new version before a deadline disables the old one. */
 export function isLastMoment(
   { restartMs = USUAL_RESTART_MS }: Pick<Program, 'restartMs'>,
   secrets: readonly ProgramSecret[],
@@ -156,15 +189,17 @@ export interface RestartFacts {
 }
 
 /**
- * Whether a host restarts its programs without a turn, even after a failure elsewhere, because their version has passed
- * its deadline or was unassigned. One host must not keep a revoked token valid on the others.
+ * Returns whether a host restarts its programs without a restart slot, even after a failure elsewhere. It does so if
+ * the token was unassigned, or if a program may still accept a version that is past its deadline or destroyed.
+ * Otherwise one failing host could keep a revoked token valid on all the others.
  */
 export function skipsRestartQueue({ accept, mayAccept, versions, rotation }: RestartFacts, nowMs: number): boolean {
   if (accept.length === 0) return true;
   const isOverdue = (version: number) => {
     // A later rotation may have replaced the one that ended this version.
     if (versions.some((known) => known.version === version && known.state === 'destroyed')) return true;
-    // A leak rotation ends at its deadline. The deadline of another one does not cover a later `secret enable`.
+    // After a leak, the deadline still counts once the rotation has ended. The deadline of any other ended rotation
+    // does not apply to a version that `secret enable` has enabled since.
     if (rotation === undefined || (rotation.reason !== 'leak' && !isRunning(rotation))) return false;
     return version < rotation.to && !oldTokenVerifies(rotation, nowMs);
   };

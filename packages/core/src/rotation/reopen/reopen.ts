@@ -1,4 +1,8 @@
-/** Decides whether a finished rotation may be rolled back, and reopens it for that. */
+/**
+ * Decides whether an operator may roll back a rotation that has already finished, and "reopens" it: puts it into the
+ * phase `reverting`, in which hosts return to the old version. This makes a disabled version valid again, so it is
+ * refused if that version may have leaked, or no longer exists.
+ */
 import { disabledBy } from '../../auth-methods/disabling.ts';
 import { RollcallError } from '../../errors.ts';
 import { citeCommand } from '../../remedies/fix.ts';
@@ -8,7 +12,7 @@ import type { Participant } from '../model/participant.ts';
 import type { Rotation } from '../model/phases.ts';
 import { isEnabled, type TokenVersion } from '../versions/disabled-versions.ts';
 
-/** Why someone who must not use a secret may know its versions up to `upTo`. */
+/** A reason why an unauthorized party may know the versions of a secret up to `upTo`. */
 export type Exposure = { readonly upTo: number } & (
   | { readonly cause: 'leak' | 'lost_history' }
   | { readonly cause: 'eviction'; readonly host: string }
@@ -29,7 +33,14 @@ export interface ReopenFacts {
   readonly exposures: readonly Exposure[];
 }
 
-/** Returns the error for a rollback of this finished rotation, or `undefined` if the rollback is allowed. */
+/**
+ * Returns the error that forbids a rollback of this finished rotation, or `undefined` if the rollback is allowed:
+ * - `no_rollback`: the rotation was of the master key, the authority or an auth method, had a deadline or an issuer, or
+ *   is not the latest.
+ * - `version_leaked` or `version_exposed`: the old version may have leaked, or an evicted host knows it.
+ * - `version_destroyed` or `version_revoked`: the old version can no longer work.
+ * - `version_enabled`: another disabled version is temporarily enabled.
+ */
 export function whyNotReopen(rotation: Rotation, facts: ReopenFacts, nowMs: number): RollcallError | undefined {
   return (
     findOwnCredentialRefusal(rotation, facts) ??
@@ -43,6 +54,7 @@ function noRollback(because: string, hint: string): RollcallError {
   return new RollcallError('no_rollback', { phase: 'done', because, hint });
 }
 
+/** Refuses a rollback for Rollcall's own credentials: the master key, the certificate authority and auth methods. */
 function findOwnCredentialRefusal({ secret }: Rotation, { kind }: ReopenFacts): RollcallError | undefined {
   if (kind === 'master_key')
     return noRollback(
@@ -101,8 +113,10 @@ function findRotationRefusal(rotation: Rotation, facts: ReopenFacts, nowMs: numb
 }
 
 /**
- * Returns the rotation at the start of its rollback. An exclusion ends if the host has caught up since, because its
- * programs must then accept the old version again too. For an encryption key all exclusions end, because the operator has
+ * Returns the rotation at the start of its rollback. It does not check `whyNotReopen`.
+ *
+ * A host's exclusion is lifted if the host has since switched to the new version, because its programs must then accept
+ * the old version again too. For an encryption key (`locksData`), all exclusions are lifted, because the operator has
  * not agreed to lose the data that those hosts have written since.
  */
 export function decideReopen(
