@@ -1,9 +1,17 @@
 /**
- * What the processes of `rollcall run` tell the agent. A claim is a read lock on one byte of a file, and the offset of
- * that byte is its content. So it needs no write access and no running agent, and the kernel ends it with its last holder.
+ * Encodes "claims", the messages between the agent and the wrapper (the `rollcall run` process, which starts a program
+ * and passes it a secret). A claim is a read lock on one byte of a file, and the offset of that byte is the message.
+ * Making a claim therefore needs neither write access nor a running agent, and the kernel removes the claim when its
+ * last holder exits.
+ *
+ * From the highest bits down, the offset contains the kind (4 bits), `version` (26), `detail` (9), `id` (22) and a zero
+ * bit. A kind is encoded as its position in `kinds`, so new kinds must be added at the end.
  */
+
 const kinds = [
-  /** The process has this version, or these two: see `holding.ts`. The program and its children inherit the lock. */
+  /**
+   * The process has this version, or two versions (see `holding.ts`). The program and its children inherit the lock.
+   */
   'holds',
   /** This wrapper will restart the program to which it gave this version. */
   'restarts',
@@ -19,19 +27,19 @@ const kinds = [
   'tracks',
   /** The wrapper cannot see which addresses listen on the port `id`. */
   'unlisted',
-  /** The wrapper on the port `id` refuses callers who send an accepted token in another place. */
+  /** The wrapper on the port `id` refuses callers that send an accepted token in a different part of the request. */
   'misplaced',
-  /** These three describe a program that takes turns to restart: see `program-claims.ts`. */
+  /** This and the next two kinds describe a program that waits for restart slots. See `program-claims.ts`. */
   'text',
   'measured',
   'state',
-  /** From the agent: the program `id` may restart now. */
+  /** From the agent: the program `id` has a restart slot, and may restart now. */
   'turn',
-  /** From the agent: it has seen how the program `id` ended. */
+  /** From the agent: it has seen how the program `id` exited. */
   'noted',
-  /** The program `id` can re-encrypt. `version` is the last order, and `detail` the state of that. */
+  /** The program `id` can re-encrypt. `version` identifies the last instruction to do so, and `detail` is its state. */
   'reencrypts',
-  /** From the agent: the program `id` may re-encrypt now. `version` is the order. */
+  /** From the agent: the program `id` may re-encrypt now. `version` identifies this instruction. */
   'order',
   /** The wrapper on the port `id` has refused requests that the program might have accepted. */
   'declines',
@@ -49,11 +57,11 @@ const kinds = [
   'reads',
   /** From the agent: it updates this secret in the file `id`. */
   'manages',
-  /** Connections from before a diversion still reach the program at the port `id` directly. */
+  /** Connections from before the port `id` was diverted to a front still reach the program directly. */
   'bypassed',
-  /** The wrapper on the port `id` signs JWTs anew. */
+  /** The wrapper on the port `id` re-signs JWTs. */
   'signs',
-  /** Beside `misplaced`: a piece of the name of that place. See `port-claims.ts`. */
+  /** Accompanies `misplaced`: a piece of the name of the location in which the token was sent. See `port-claims.ts`. */
   'place',
   /** The program behind the port `id` uses TLS in a way that the wrapper or front cannot serve. */
   'tls',
@@ -62,8 +70,8 @@ const kinds = [
 ] as const;
 
 /**
- * The offset has four bits for the kind. All kinds from `order` on share the last value, which an agent of 0.4.0 ignores.
- * The bits of `detail` tell them apart, so they have no detail of their own.
+ * The offset has only four bits for the kind. All kinds from `order` on share the last value, which an agent of 0.4.0
+ * ignores. They are distinguished by the bits of `detail`, so they cannot carry a detail of their own.
  */
 const LAST_SLOT = 15;
 
@@ -75,19 +83,21 @@ export interface Claim {
   readonly detail?: number;
 }
 
+/** The `detail` that stands in for an exit status if the program did not answer. */
 export const NO_ANSWER = 256;
-/** The limit of Linux for process ids. */
+/** The number of possible ids, which equals the limit of Linux for process ids. */
 export const CLAIM_IDS: number = 2 ** 22;
+/** All claims have an offset below this. */
 export const CLAIMS_END: bigint = 1n << 62n;
 
-/** Offsets are even, because the kernel merges adjacent locks. */
+/** Returns the offset of the byte to lock for a claim. Offsets are even, because the kernel merges adjacent locks. */
 export function encodeClaim({ kind, version, id, detail = 0 }: Claim): bigint {
   const index = kinds.indexOf(kind);
   const [slot, rest] = index < LAST_SLOT ? [index, detail] : [LAST_SLOT, index - LAST_SLOT];
   return (BigInt(slot) << 58n) | (BigInt(version) << 32n) | (BigInt(rest) << 23n) | (BigInt(id) << 1n);
 }
 
-/** `undefined` for a kind that a later release has added. */
+/** Returns the claim at a lock's offset, or `undefined` for a kind that a later release has added. */
 export function decodeClaim(offset: bigint): Claim | undefined {
   const read = (from: bigint, bits: number): number => Number(BigInt.asUintN(bits, offset >> from));
   const slot = read(58n, 4);

@@ -21,14 +21,14 @@ it('reads back programs that share a run file, in any order', () => {
   expect([...fromProgramClaims(claims).values()]).toEqual([long, web]);
 });
 
-it('knows of a wrapper that is changing its claims, and does not guess its state', () => {
+it('lists a wrapper that is changing its claims, and does not guess its state', () => {
   const claims = toProgramClaims(web);
   const torn = claims.map((missing) => claims.filter((claim) => claim !== missing));
   const twice = [...claims, ...toProgramClaims({ ...web, state: 'up' }).slice(-1)];
   for (const seen of [...torn, twice]) expect([...fromProgramClaims(seen)]).toEqual([[7, undefined]]);
 });
 
-it('takes only its own turn, and tells an earlier agent from none', () => {
+it('uses only its own restart slot, and distinguishes an older agent from no agent', () => {
   const turn = { kind: 'turn', version: 0, id: 7 } as const;
   const tracks = (version: number) => ({ kind: 'tracks', version, id: 0 }) as const;
   expect(readAgentAnswer([tracks(1), turn], 7)).toEqual({ agent: 'current', hasTurn: true, isNoted: false });

@@ -1,35 +1,51 @@
-/** A program that Rollcall restarts: one instance of a service. Wrappers, agents and the hub describe it in these terms. */
+/**
+ * Describes a program that Rollcall restarts, which is one instance of a service. Wrappers (`rollcall run` processes),
+ * agents and the hub all use these types. `followPrograms` keeps track of programs across reports, so that one that has
+ * crashed still counts as unavailable.
+ *
+ * A "restart slot" is the hub's permission for one instance to restart. The "budget" limits how many instances of a
+ * service may be unavailable at the same time.
+ */
 import { limits } from '../limits.ts';
 
 export const programStates = [
-  /** Someone else has started it, and it has not stayed up yet. */
+  /** The program was started outside a Rollcall restart, and has not yet stayed up. */
   'starting',
   'up',
-  /** From its turn until it is back and has stayed up. */
+  /** The state from the grant of a restart slot until the program is healthy again and has stayed up. */
   'restarting',
-  /** It did not come back with the new versions, and may run with the previous ones. This lasts through each retry. */
+  /**
+   * The program did not become healthy with the new versions, and may be running with the previous ones. This state
+   * lasts through each retry.
+   */
   'failed',
-  /** It was asked to stop, or exited with status 0 outside a restart. The hub remembers it only after a shutdown. */
+  /**
+   * The program was asked to stop, or exited with status 0 outside a restart. The hub remembers such a program only if
+   * its host has shut down.
+   */
   'stopped',
-  /** It has ended by itself, outside a restart. */
+  /** The program has exited by itself, outside a restart. */
   'crashed',
-  /** It has ended, because a restart failed with every version. */
+  /** The program is no longer running, because a restart failed with every version. */
   'lost',
 ] as const;
 export type ProgramState = (typeof programStates)[number];
 
 /**
- * What a restart means for callers. `closes`: nothing answers meanwhile. `holds`: Rollcall keeps the port open, and they
- * wait. `overlaps`: the new process starts before the old one stops.
+ * What a restart means for callers. With `closes`, nothing answers in the meantime. With `holds`, Rollcall keeps the
+ * port open, and callers wait. With `overlaps`, the new process starts before the old one stops.
  */
 export const handovers = ['closes', 'holds', 'overlaps'] as const;
 export type Handover = (typeof handovers)[number];
 
+/** Returns whether a program in this state is no longer running. */
 export function hasEnded(state: ProgramState): boolean {
   return state === 'stopped' || state === 'crashed' || state === 'lost';
 }
 
-/** Begins the id of a connected unit. Its agent names it in any state, for as long as it is connected. */
+/**
+ * The prefix of a connected systemd unit's id. The agent reports such a unit in any state, as long as it is connected.
+ */
 export const UNIT_ID_PREFIX = 'unit-';
 
 /** How many tied units a report or a plan lists. */
@@ -41,7 +57,10 @@ export const DEFAULT_BUDGET = '1';
 /** How many instances of a service may be unavailable: a number, or a share such as `25%`. */
 export const BUDGET_PATTERN: RegExp = /^(?:[1-9]\d{0,4}|(?:[1-9]\d?|100)%)$/;
 
-/** A share rounds down, but allows one restart. */
+/**
+ * Returns how many of the instances the budget allows to be unavailable. A percentage is rounded down, but to at least
+ * 1.
+ */
 export function sizeOfBudget(budget: string, instances: number): number {
   const number = Number.parseInt(budget, 10);
   return budget.endsWith('%') ? Math.max(1, Math.floor((instances * number) / 100)) : number;
@@ -74,19 +93,23 @@ export interface Program {
   readonly obstacle?: { readonly problem: string; readonly cause: string } | undefined;
   readonly staleVariables?: readonly { readonly unit: string; readonly variable: string }[] | undefined;
   readonly cause?: string | undefined;
-  /** Since when its host no longer has it. */
+  /** Since when the program has not been running on its host. */
   readonly endedAtMs?: number;
-  /** It has ended in its turn without reporting a failure, as when its host loses power. */
+  /** Set if the program disappeared during its restart without reporting a failure, as when its host loses power. */
   readonly hasVanished?: true;
-  /** It is starting, and no program of its service was missed when it appeared. So it replaces none. */
+  /**
+   * Set if the program is starting, and no program of its service was missing when it appeared, so it replaces none.
+   */
   readonly isAdded?: true;
 }
 
 /**
- * Returns the running programs of a token file, and those that are missed because they have ended without being stopped
- * or disconnected.
- * A missed program stays until a new one of its service has stayed up on the host. So does one whose id is in `shutDown`,
- * but as `stopped`: its machine has shut down in order, which excuses its end, but no earlier failure.
+ * Merges a new report about a token file's programs (`named`) with the previous result (`known`). Returns the running
+ * programs, followed by the missing ones: those that have exited without being stopped or disconnected.
+ *
+ * A missing program stays in the result until a new program of its service has stayed up on the host. So does a program
+ * whose id is in `shutDown`, but with the state `stopped`. Its machine has shut down cleanly, which explains its exit,
+ * but does not excuse an earlier failure.
  */
 export function followPrograms<P extends Program>(
   known: readonly P[],
@@ -121,25 +144,26 @@ export function followPrograms<P extends Program>(
     if (ended.has(last.id) || !hasEnded(now.state) || isRetired(last.id)) continue;
     ended.set(last.id, last.endedAtMs === undefined ? { ...now, isBehind: false, endedAtMs: nowMs } : last);
   }
-  // A crash after the boot takes the place of the program that was shut down.
+  // If a program crashes after the boot, report the crash instead of the program that was shut down.
   const rank = ({ state }: P): number => Number(state === 'stopped');
   const worstFirst = [...ended.values()].sort((a, b) => rank(a) - rank(b) || (a.endedAtMs ?? 0) - (b.endedAtMs ?? 0));
   const missed = [...Map.groupBy(worstFirst, ({ service }) => service)].flatMap(([service, all]) => {
     const count = (programs: readonly P[]): number => programs.filter((one) => one.service === service).length;
     const present = count(alive.filter((one) => one.state !== 'starting' || added.includes(one)));
-    // A program that fails each of its starts has a new id each time, and is missed once.
+    // A program that fails at every start has a new id each time, but counts as missing only once.
     return all.slice(0, Math.max(0, Math.max(1, count(expected) + count(added)) - present));
   });
   return [...running, ...missed];
 }
 
+/** Returns the state to assume for a program that the latest report no longer lists. */
 function toUnreported<P extends Program>(last: P): P {
   if (last.state === 'stopped') return last;
   if (last.state === 'up') return { ...last, state: 'crashed' };
   return { ...last, state: 'lost', ...(last.state === 'restarting' && { hasVanished: true }) };
 }
 
-/** For programs that have failed or ended. */
+/** Describes programs that have failed or exited, in one line of limited length. */
 export function describePrograms(programs: readonly Program[]): string {
   const describe = ({ service, state, cause }: Program): string =>
     hasEnded(state)

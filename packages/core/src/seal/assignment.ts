@@ -1,4 +1,8 @@
-/** An assignment tells a host which versions of one secret to accept, and which one to send. */
+/**
+ * Encodes and parses assignments. An assignment tells a host which versions of one secret to accept and which one to
+ * send, and contains their values. The hub sends it in an encrypted delivery, and the agent stores it. Its `epoch` and
+ * then its `revision` decide which of two assignments is newer.
+ */
 
 import { decodeUtf8, encodeBase64url, utf8 } from '../bytes.ts';
 import * as decode from '../decode.ts';
@@ -44,10 +48,11 @@ export interface Assignment {
   readonly send: number;
   /** Disabled versions. The host refuses them, recognizes their callers, and tests its own listener with them. */
   readonly refuse?: readonly RefusedVersion[];
-  /** The secret signs or encrypts. `list` says how its programs get the other accepted version. */
+  /** Set if the secret signs or encrypts. */
   readonly isKey?: true;
+  /** For a key: how its programs receive the other accepted version. */
   readonly list?: KeyList;
-  /** Whether stored data may need the secret. Without it, that holds for every key. */
+  /** Whether stored data may depend on the secret. If this is absent, that is assumed for every key. */
   readonly mayEncrypt?: boolean;
   /** RFC 3339 in UTC. Informational: no decision depends on the host's clock. */
   readonly issuedAt: string;
@@ -61,7 +66,10 @@ export function isDrop({ send }: Pick<Assignment, 'send'>): boolean {
   return send === NOTHING;
 }
 
-/** JSON that contains the secrets. Use it only inside an encrypted delivery or a state file. */
+/**
+ * Returns the assignment as JSON, which contains the secret values. Use it only inside an encrypted delivery or a state
+ * file. Throws the errors of `parseAssignment` if the result could not be read back.
+ */
 export function encodeAssignment(assignment: Assignment): JsonObject {
   const { refuse = [] } = assignment;
   const json = {
@@ -116,7 +124,10 @@ function assignmentOf(value: decode.Decoder<AssignmentValue>): decode.Decoder<As
   });
 }
 
-/** Throws `malformed_json`, `malformed_secret_name`, `malformed_time` or `malformed_key`. */
+/**
+ * Parses and validates an assignment. Throws `malformed_json`, `malformed_secret_name`, `malformed_time` or
+ * `malformed_key`.
+ */
 export function parseAssignment(json: JsonValue | undefined): Assignment {
   const isMaster = decode.anyObject(json, 'assignment')['secret'] === 'master';
   const assignment = assignmentOf(isMaster ? masterValue : tokenValue)(json, 'assignment');
@@ -153,9 +164,10 @@ function encodeValue(value: AssignmentValue): JsonValue {
 }
 
 /**
- * What a host still accepts when it has received a later assignment, but cannot store it.
- * Removes the versions that `unstored` no longer accepts. It adds none, because a restart would lose them. The result
- * keeps the stored revision, so that no report about it counts as proof of the later one.
+ * Returns the assignment that a host applies when it has received a newer one (`unstored`), but cannot store it. The
+ * result is `stored` without the versions that `unstored` no longer accepts. No version is added, because a restart
+ * would lose it. The result keeps the stored revision, so that no report about it counts as proof of the newer
+ * assignment.
  */
 export function narrowAssignment(stored: Assignment, unstored: Assignment): Assignment {
   const accept = stored.accept.filter(({ version }) => unstored.accept.some((kept) => kept.version === version));

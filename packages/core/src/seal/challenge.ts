@@ -1,4 +1,13 @@
-/** Challenges: a host proves that it has the private half of its pinned key by decrypting a nonce. */
+/**
+ * The challenge by which a host proves that it has the private half of its pinned key (the host key that the hub has on
+ * record):
+ *
+ * 1. The hub encrypts a random nonce to that key (`sealChallenge`).
+ * 2. The host decrypts the nonce, and uses it as the key of an HMAC over what it requests (`answerChallenge`).
+ * 3. The hub checks that answer (`verifyAnswer`).
+ *
+ * In the byte layouts below, 0 stands for a NUL byte.
+ */
 import { timingSafeEqual } from 'node:crypto';
 import { concatBytes, encodeBase64url, joinNul, utf8 } from '../bytes.ts';
 import * as decode from '../decode.ts';
@@ -16,27 +25,31 @@ import { mlKemCiphertext } from './x-wing.ts';
 
 export const CHALLENGE_NONCE_BYTES = 32;
 
-/** What the answer authorizes. The proof is valid only for this subject. */
+/** What the answer authorizes. The proof is valid only for this subject. `continuity` is a rotation of the host key. */
 export type ChallengeSubject =
   | ({ readonly purpose: 'continuity'; readonly next: HostPublicKey } & Counted)
   | { readonly purpose: 'certificate'; readonly csr: Uint8Array; readonly csrUse: CsrUse }
   | { readonly purpose: 'jwt'; readonly use: CsrUse; readonly audience: string }
   | ({ readonly purpose: 'recovery' } & Counted);
 
-/** The host's counter, and 16 random bytes that tell a retry from the request of a copied disk. */
+/**
+ * The host's count of its proofs, and 16 random bytes that distinguish a retry from a request by a copy of the host.
+ */
 interface Counted {
   readonly counter: number;
   readonly attempt: Uint8Array;
 }
 
-/** A key rotation if there is a next key, or else a recovery. */
+/** Returns the subject of a key rotation if `next` is given, and otherwise the subject of a recovery. */
 export function keyProofSubject(counted: Counted, next: HostPublicKey | undefined): ChallengeSubject {
   return next === undefined ? { purpose: 'recovery', ...counted } : { purpose: 'continuity', ...counted, next };
 }
 
 export type ChallengePurpose = ChallengeSubject['purpose'];
 
-/** The challenge in a response. It does not reveal whether the host exists: a decoy looks the same. */
+/**
+ * The challenge in a response. It does not reveal whether the host exists, because a decoy challenge looks the same.
+ */
 export interface Challenge extends JsonObject {
   readonly id: string;
   readonly purpose: string;
@@ -61,6 +74,10 @@ export interface SealChallengeInput {
   readonly random: (n: number) => Uint8Array;
 }
 
+/**
+ * Returns a challenge that contains the nonce, encrypted to `recipient` and bound to the host, the purpose and the id.
+ * Throws a `TypeError` if the recipient, the nonce or the id is invalid.
+ */
 export function sealChallenge(input: SealChallengeInput): Challenge {
   const { host, purpose, recipient, padWith, id, nonce, random } = input;
   if (!(recipient instanceof HostPublicKey)) throw new TypeError('sealChallenge: recipient must be a host key');
@@ -110,11 +127,12 @@ export function verifyAnswer(
 const CHALLENGE_INFO = utf8('rollcall/challenge/v1');
 const SEALED_NONCE_BYTES = CHALLENGE_NONCE_BYTES + 16;
 
-/** host 0 purpose 0 fingerprint 0 SHA-256(id). */
+/** Returns the associated data of the encryption: host 0 purpose 0 fingerprint 0 SHA-256(id). */
 function challengeAad(host: string, purpose: string, recipient: HostPublicKey, id: Uint8Array): Uint8Array {
   return joinNul(parseHostId(host), parsePurpose(purpose), rawFingerprint(recipient.fingerprint), sha256(id));
 }
 
+/** Decrypts the nonce, ignoring any padding before `enc`. Returns `undefined` if this key does not decrypt it. */
 function tryOpen(hostKey: HostKeyPair, padded: Uint8Array, ct: Uint8Array, aad: Uint8Array): Uint8Array | undefined {
   const enc = padded.subarray(-kems[hostKey.suite].encBytes);
   try {

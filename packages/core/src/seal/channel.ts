@@ -1,6 +1,9 @@
 /**
- * The sealed channel between the hub and one host. The hub encrypts a message to the pinned host key, and signs it. A
- * request also carries a reply key, so a reply under that key proves the host key, and only the hub can read it.
+ * Encrypts and authenticates messages between the hub and one host. To "seal" a message, the hub encrypts it to the
+ * host's pinned key (the public key that the hub has on record), and signs it with the hub key.
+ *
+ * A request from the hub also carries a symmetric reply key. A reply under that key proves that the host has its
+ * private key, and only the hub can read it.
  */
 import { concatBytes, encodeBase64url, joinNul, utf8 } from '../bytes.ts';
 import * as decode from '../decode.ts';
@@ -23,7 +26,7 @@ export interface SealingKeys {
   readonly random: Random;
 }
 
-/** What the host knows. None of it may come from the message. */
+/** The keys that the host already has and trusts. None of them may come from the message itself. */
 export interface OpeningKeys {
   readonly hostKeys: readonly HostKeyPair[];
   readonly hubRoot: Uint8Array;
@@ -31,7 +34,7 @@ export interface OpeningKeys {
   readonly hubKeySerial: number;
 }
 
-/** The label of the request's kind, then everything else that it is bound to. */
+/** What a request is bound to: the label of its kind, followed by any other values that both sides must agree on. */
 type RequestBinding = readonly [label: string, ...parts: string[]];
 
 interface KeyedRequest<Body> {
@@ -39,6 +42,7 @@ interface KeyedRequest<Body> {
   readonly replyKey: Uint8Array;
 }
 
+/** Encrypts the plaintext to the host's key, signs the result, and returns the fields of the sealed message. */
 export function sealToHost(
   { info, aad, signed }: Framing,
   plaintext: Uint8Array,
@@ -54,7 +58,14 @@ export function sealToHost(
   };
 }
 
-/** Throws unless a current hub key has signed the message for this framing. */
+/**
+ * Verifies and decrypts a sealed message, and returns its plaintext and the serial of the hub key that signed it.
+ * Throws:
+ * - `delivery_unknown_recipient` if it is encrypted to none of the host's keys.
+ * - `delivery_unknown_hub_key` if the hub root has not certified the hub key, or that key is outdated.
+ * - `delivery_bad_signature` if the signature does not match the message and this framing.
+ * - `delivery_unopenable` if decryption fails.
+ */
 export function openFromHub(
   { info, aad, signed }: Framing,
   { recipient, enc, ct, hubKey, sig }: Pick<UnverifiedEnvelope, SealedField>,
@@ -69,12 +80,14 @@ export function openFromHub(
   return { plaintext, hubKeySerial: signer.serial };
 }
 
+/** Returns the host key with this fingerprint. Throws `delivery_unknown_recipient` if there is none. */
 export function chooseHostKey(hostKeys: readonly HostKeyPair[], fingerprint: string): HostKeyPair {
   const hostKey = hostKeys.find((key) => key.public.fingerprint === fingerprint);
   if (hostKey === undefined) throw new RollcallError('delivery_unknown_recipient');
   return hostKey;
 }
 
+/** Seals a request from the hub to a host, together with the key for its reply. */
 export function sealRequest(
   binding: RequestBinding,
   { body, replyKey }: KeyedRequest<object>,
@@ -86,23 +99,25 @@ export function sealRequest(
 
 const sealedRequest = decode.object(sealedFields);
 
+/** Returns the body and the reply key of a sealed request. Throws `malformed_json`, or an error of `openFromHub`. */
 export function openRequest(binding: RequestBinding, sealed: JsonObject, own: OpeningKeys): KeyedRequest<JsonValue> {
   const message = sealedRequest(sealed, 'request');
   const { plaintext } = openFromHub(frameRequest(binding, message.recipient), message, own);
   return { body: parseJson(plaintext.subarray(AEAD_KEY_BYTES)), replyKey: plaintext.slice(0, AEAD_KEY_BYTES) };
 }
 
-/** Names a reply key without revealing it. */
+/** Returns an id for a reply key that does not reveal the key. */
 export function replyKeyId(label: string, replyKey: Uint8Array): string {
   return encodeBase64url(sha256(joinNul(label, replyKey)));
 }
 
+/** Encrypts a host's reply with the request's reply key, and returns the nonce and the ciphertext in base64url. */
 export function sealReply(aad: Uint8Array, body: object, replyKey: Uint8Array, random: Random): string {
   const nonce = random(AEAD_NONCE_BYTES);
   return encodeBase64url(concatBytes(nonce, encryptAes256Gcm(replyKey, nonce, aad, utf8(JSON.stringify(body)))));
 }
 
-/** `undefined` if the reply is forged, or answers another request. Throws `malformed_json`. */
+/** Decrypts a reply. Returns `undefined` if it is forged or answers another request. Throws `malformed_json`. */
 export function openReply(aad: Uint8Array, sealed: string, replyKey: Uint8Array): JsonValue | undefined {
   const bytes = Buffer.from(sealed, 'base64url');
   if (bytes.length < AEAD_NONCE_BYTES) return undefined;

@@ -1,4 +1,10 @@
-/** The envelope of a delivery: its fields, the data that the encryption is bound to, and the signed data. */
+/**
+ * Defines the envelope of a "delivery", the encrypted and signed message in which the hub sends a secret to a host: its
+ * fields, the associated data (`aad`) that the encryption is bound to, and the bytes that the hub signs.
+ *
+ * As in HPKE, `enc` is the encapsulated key and `ct` is the ciphertext. In the byte layouts below, 0 stands for a NUL
+ * byte.
+ */
 import { concatBytes, decodeHex, joinNul, utf8 } from '../bytes.ts';
 import * as decode from '../decode.ts';
 import type { JsonObject, JsonValue } from '../json.ts';
@@ -44,7 +50,9 @@ export interface UnverifiedEnvelope extends DeliveryBinding {
   readonly sig: Uint8Array;
 }
 
-/** What tells the kinds of sealed messages apart, so that none can be taken for another. */
+/**
+ * The values that distinguish one kind of sealed message from another, so that none can be mistaken for another kind.
+ */
 export interface Framing {
   readonly info: Uint8Array;
   readonly aad: Uint8Array;
@@ -52,19 +60,20 @@ export interface Framing {
   readonly signed: (aad: Uint8Array, enc: Uint8Array, ct: Uint8Array) => Uint8Array;
 }
 
+/** Returns the framing of a delivery with these fields. */
 export function frameDelivery(binding: DeliveryBinding): Framing {
   return { info: DELIVERY_INFO, aad: deliveryAad(binding), signed: signedDelivery };
 }
 
 export const DELIVERY_INFO: Uint8Array = utf8('rollcall/delivery/v1');
 
-/** host 0 secret 0 epoch 0 revision 0 send 0 fingerprint, with the fingerprint as raw bytes. */
+/** Returns the associated data: host 0 secret 0 epoch 0 revision 0 send 0 fingerprint (as raw bytes). */
 export function deliveryAad(binding: DeliveryBinding): Uint8Array {
   const { host, secret, epoch, revision, send } = binding;
   return joinNul(host, secret, epoch, revision, send, rawFingerprint(binding.recipient));
 }
 
-/** "rollcall/delivery-sig/v1" 0 SHA-256(aad) enc ct. */
+/** Returns the bytes that the hub signs: "rollcall/delivery-sig/v1" 0 SHA-256(aad) enc ct. */
 export function signedDelivery(aad: Uint8Array, enc: Uint8Array, ct: Uint8Array): Uint8Array {
   return joinNul('rollcall/delivery-sig/v1', concatBytes(sha256(aad), enc, ct));
 }
@@ -95,7 +104,10 @@ const deliveryEnvelope = decode.object({
   ...sealedFields,
 });
 
-/** Throws the code of the malformed part. */
+/**
+ * Checks the syntax of an envelope, but not its signature. Throws the error of the malformed part, such as
+ * `malformed_json` or `malformed_secret_name`. An envelope that would remove the secret `master` counts as malformed.
+ */
 export function parseEnvelope(json: JsonValue): UnverifiedEnvelope {
   const { v: _format, ...envelope } = deliveryEnvelope(json, 'envelope');
   parseRecord(envelope.hubKey);
@@ -104,7 +116,7 @@ export function parseEnvelope(json: JsonValue): UnverifiedEnvelope {
   return envelope;
 }
 
-/** The 32 bytes of a fingerprint, as encrypted and signed data contain them. */
+/** Returns the 32 bytes of a hex fingerprint, as encrypted and signed data contain them. Throws `malformed_json`. */
 export function rawFingerprint(text: string): Uint8Array {
   const bytes = decodeHex(text);
   if (bytes?.length !== 32) throw decode.malformed('fingerprint');

@@ -1,4 +1,8 @@
-/** Host keys: the key pairs of hosts, which the hub encrypts secrets to. */
+/**
+ * Generates, parses and validates host keys. A host key is the key pair to which the hub encrypts a host's secrets. Its
+ * "suite" is its algorithm: X-Wing, a post-quantum hybrid of ML-KEM and X25519, or plain X25519. The hub "pins" the
+ * public key, that is, records it as the host's key.
+ */
 
 import type { KeyObject } from 'node:crypto';
 import { decodeBase64url, encodeBase64url, joinNul } from '../bytes.ts';
@@ -34,12 +38,12 @@ export class HostPublicKey {
     this.#encapsulate = kems[this.suite].importPublic(this.#bytes);
   }
 
-  /** A copy, so that a validated key cannot be changed. */
+  /** A copy of the key's bytes, so that a validated key cannot be changed. */
   get bytes(): Uint8Array {
     return new Uint8Array(this.#bytes);
   }
 
-  /** Lowercase hex of SHA-256(suite 0 bytes). */
+  /** The SHA-256 of the suite's name, a NUL byte and the key, in lowercase hex. */
   get fingerprint(): string {
     this.#fingerprint ??= fingerprint(this.suite, this.#bytes);
     return this.#fingerprint;
@@ -56,18 +60,22 @@ export class HostPublicKey {
     return importX25519Public(this.#bytes);
   }
 
+  /** Creates a shared secret, and the encapsulated key from which only the holder of the private key can recover it. */
   encapsulate(random: Random): ReturnType<Encapsulate> {
     return this.#encapsulate(random);
   }
 }
 
-/** Expands the private key once, at its first use. The public half is computed, so it always matches. */
+/**
+ * A host's key pair. The private key is expanded once, at its first use. The public half is computed from it, so the
+ * two always match.
+ */
 export class HostKeyPair {
   readonly suite: HostKeySuite;
   readonly private: SecretBytes<'host-private-key'>;
   #expanded: { readonly public: HostPublicKey; readonly decapsulate: Decapsulate } | undefined;
 
-  /** Throws `malformed_key`. */
+  /** Throws `malformed_key` unless the private key has 32 bytes. */
   constructor(suite: HostKeySuite, privateKey: Uint8Array | SecretBytes<'host-private-key'>) {
     this.suite = suite;
     this.private = new SecretBytes('host-private-key', revealAs('host-private-key', privateKey));
@@ -78,6 +86,7 @@ export class HostKeyPair {
     return this.#expand().public;
   }
 
+  /** Recovers the shared secret from an encapsulated key. */
   decapsulate(enc: Uint8Array): Uint8Array {
     return this.#expand().decapsulate(enc);
   }
@@ -108,17 +117,17 @@ export function isHostKeySuite(name: unknown): name is HostKeySuite {
   return name === 'x-wing' || name === 'x25519';
 }
 
-/** The hub stores keys without their suite, because the lengths differ. */
+/** Returns the suite of a public key from its length. The hub therefore need not store the suite. */
 export function suiteOf(publicKey: Uint8Array): HostKeySuite {
   return publicKey.length === dhkem.publicBytes ? 'x25519' : 'x-wing';
 }
 
-/** Whether `next` would take a host from post-quantum deliveries back to classical ones. */
+/** Returns whether replacing the pinned key with `next` would move a host from post-quantum to classical encryption. */
 export function isDowngrade(pinned: Uint8Array | undefined, next: HostPublicKey): boolean {
   return pinned !== undefined && suiteOf(pinned) === 'x-wing' && next.suite !== 'x-wing';
 }
 
-/** Fingerprint of a public key: lowercase hex of SHA-256(suite 0 bytes). */
+/** Returns a public key's fingerprint: the SHA-256 of the suite's name, a NUL byte and the key, in lowercase hex. */
 export function fingerprint(suite: HostKeySuite, bytes: Uint8Array): string {
   return sha256Hex(joinNul(suite, bytes));
 }

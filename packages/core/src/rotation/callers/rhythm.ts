@@ -62,6 +62,7 @@ export function joinRuns(runs: readonly Run[], longestMs: number): Run[] {
   for (const run of runs.toSorted((a, b) => a.fromMs - b.fromMs)) {
     const last = joined.at(-1);
     const pauseMs = last === undefined ? 0 : Math.max(last.pauseMs, run.pauseMs, run.fromMs - last.untilMs);
+    // Start a new run after a pause that is too long, unless the two runs overlap.
     if (last === undefined || (pauseMs > longestMs && run.fromMs > last.untilMs)) joined.push(run);
     else joined[joined.length - 1] = { ...last, ...endOf(last, run), pauseMs };
   }
@@ -129,6 +130,7 @@ export function findSuccessors(runs: readonly Run[], timing: Timing): ReadonlyMa
     let nearest: Run | undefined;
     for (const next of free) {
       if (next.fromMs > untilMs + lateMs) break;
+      // A successor must start later than this run, start no more than `earlyMs` before its end, and outlast it.
       if (next.fromMs <= fromMs || next.fromMs < untilMs - earlyMs || next.untilMs <= untilMs) continue;
       if (nearest === undefined || Math.abs(next.fromMs - untilMs) < Math.abs(nearest.fromMs - untilMs)) nearest = next;
     }

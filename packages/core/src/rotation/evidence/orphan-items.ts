@@ -54,7 +54,8 @@ export function findOrphanItems(evidence: OrphanEvidence, rotation?: Rotation): 
   for (const one of dependents) {
     const { kind, health, uri, count } = one;
     const isLeftOut = isExcluded(dependentId(one), excluded);
-    if (health !== 'orphaned' && !(health === 'unknown' && isLeftOut)) continue;
+    const countsAsOrphan = health === 'orphaned' || (health === 'unknown' && isLeftOut);
+    if (!countsAsOrphan) continue;
     if (wouldLoseKey(one, evidence, isLeftOut, rotation)) {
       services.push(one);
       continue;

@@ -185,7 +185,10 @@ const warningReasons = {
     'The secret was created before Rollcall 0.3.0. To make such items stop rotations, set `unverified: stop` on the hub.',
 } as const;
 
-/** These items show that callers fail now or at the switch, so they stop a rotation even where other items only warn. */
+/**
+ * These items show that callers fail now or will fail at the switch, so they stop a rotation even where other items
+ * only warn.
+ */
 const FAILING_CALLERS: ReadonlySet<string> = new Set([
   'callers_dropped',
   'backend_tls',

@@ -54,7 +54,10 @@ export interface Participant extends RegisteredHost {
   readonly wrapper?: WrapperNotes | undefined;
   /** Set for a service that a check command tests: what that check covers. See `checked-services.ts`. */
   readonly check?: string | undefined;
-  /** Set if that check has a set command. `state` is `pending` unless the agent has reported on its current assignment. */
+  /**
+   * Set if that check has a set command, which changes the value that the server stores. `state` is `pending` unless
+   * the agent has reported on its current assignment.
+   */
   readonly setCommand?: { readonly state: string; readonly cause?: string | undefined } | undefined;
   /** Why the service could not be probed. */
   readonly problem?: string;
@@ -107,7 +110,9 @@ export interface TokenFileState {
   readonly problem: string | null;
   /** Whether the configuration shows that a program checks tokens with it. Absent if the agent is too old to say. */
   readonly checksTokens?: boolean | undefined;
-  /** Whether a program restarts when the host switches, and in no other phase. Absent if the agent is too old to say. */
+  /**
+   * Whether a program restarts when the host switches, and in no other phase. Absent if the agent is too old to say.
+   */
   readonly restartsAtSwitch?: boolean | undefined;
   /** For a key: whether its programs receive every accepted version. */
   readonly hasList?: boolean | undefined;

@@ -1,6 +1,9 @@
 /**
- * Rotates the certificate authority: hosts trust the new root (accept), replace their certificates (switch), the old
- * certificates go out of use (observe), and hosts drop the old root (disable).
+ * Decides the start and the blockers of a rotation of Rollcall's certificate authority. Hosts first trust the new root
+ * (accept), and replace their certificates (switch). The old certificates then go out of use (observe), and hosts drop
+ * the old root (disable).
+ *
+ * The "bundle" is the set of roots that a host trusts. The "outgoing" version is the one that the rotation removes.
  */
 
 import { RollcallError } from '../../errors.ts';
@@ -20,7 +23,7 @@ import {
 import type { HubTime } from '../time/hub-time.ts';
 import { sortBlockers } from './find-blockers.ts';
 
-/** The name of such a rotation. No secret can have this name. */
+/** The value of `secret` in a rotation of the authority. No real secret can have this name. */
 export const AUTHORITY = 'authority';
 
 export interface AuthorityHost
@@ -32,11 +35,16 @@ export interface AuthorityHost
   readonly isClockWrong: boolean;
   /** A program on the host has not loaded the host's bundle or its current certificate yet. */
   readonly isReloading: boolean;
-  /** The host has a service identity. Other hosts depend on it, so it never counts as asleep. */
+  /**
+   * The host has a service identity. Other hosts depend on it, so the rotation waits for it even if it is long silent.
+   */
   readonly isService: boolean;
   /** Programs on the host may need the CRL and the JWT key of each intermediate, even under the same root. */
   readonly checksPeers?: boolean;
-  /** Its servers whose probe has not shown a current certificate. `unknown`: it may have servers, but has not said. */
+  /**
+   * The host's servers whose probe has not shown a current certificate. `unknown` means that the host may have servers,
+   * but has not reported them.
+   */
   readonly unprovenServers?:
     | 'unknown'
     | readonly { readonly name: string; readonly result: string; readonly cause?: string }[];
@@ -46,19 +54,23 @@ export interface AuthorityHost
 
 export interface AuthorityObservations {
   readonly hosts: readonly AuthorityHost[];
-  /** `false`: both versions have the same root, so every host already trusts both. */
+  /** Whether the new version has a different root. If not, every host already trusts both versions. */
   readonly changesRoot: boolean;
 }
 
 export interface AuthorityStart {
   readonly from: number;
   readonly to: number;
-  /** `current`: the key of the issuing version's root. `revoked`: a root that was dropped after a leak. */
+  /** The new version's root. `current` has the same key as the root in use, and `revoked` was dropped after a leak. */
   readonly root: 'current' | 'other' | 'revoked';
   readonly hosts: readonly string[];
 }
 
-/** Throws `rotation_running`, `new_root_required`, `deadline_missing`, `window_out_of_bounds` or `exclude_unknown`. */
+/**
+ * Returns a new rotation of the authority, in the accept phase. Throws `new_root_required` if the new version has a
+ * revoked root, or keeps the current root after a leak. Also throws `rotation_running`, `deadline_missing`,
+ * `window_out_of_bounds`, `hub_time_jumped` or `exclude_unknown`.
+ */
 export function decideAuthorityStart(
   latest: Rotation | null,
   request: Omit<TokenStartRequest, 'secret' | 'batch'>,
@@ -69,7 +81,7 @@ export function decideAuthorityStart(
   if (latest !== null && isRunning(latest)) {
     throw new RollcallError('rotation_running', { hosts: [], ...(reason === 'leak' && hintAfterLeak(latest)) });
   }
-  // No list revokes an intermediate, so a leaked one works as long as verifiers trust its root.
+  // No revocation list covers an intermediate, so a leaked one works for as long as verifiers trust its root.
   if (root === 'revoked' || (reason === 'leak' && root === 'current')) throw new RollcallError('new_root_required');
   return {
     id,
@@ -87,7 +99,10 @@ export function decideAuthorityStart(
   };
 }
 
-/** `leaked`: retired after a leak. Its root is never trusted again. */
+/**
+ * The state of a version of the authority. A `leaked` version was retired after a leak; its root is never trusted
+ * again.
+ */
 export type AuthorityState = 'trusted' | 'issuing' | 'retired' | 'leaked';
 
 /** The state of one of the rotation's two versions in its current phase. */
@@ -104,8 +119,12 @@ export function outgoingVersion({ phase, from, to }: Rotation): number {
 }
 
 /**
- * Splits the hosts that have credentials and are not excluded. The rotation does not wait for sleeping hosts, which
- * fetch the signed bundle when they return. Silence counts only up to the start, so that an outage ends no phase.
+ * Splits the hosts that have credentials and are not excluded into those that the rotation waits for (`awake`), and the
+ * others (`asleep`). A host is asleep if it has no service identity, has no valid certificate from the outgoing
+ * version, and had been silent for over `limits.asleepAfterMs` when the rotation started. It fetches the signed bundle
+ * when it returns.
+ *
+ * Silence after the start does not count, so that an outage cannot end a phase.
  */
 export function splitAuthorityHosts(
   { excluded, startedAtMs }: Rotation,
@@ -120,6 +139,11 @@ export function splitAuthorityHosts(
   return { awake: concerned.filter((host) => !isAsleep(host)), asleep: concerned.filter(isAsleep) };
 }
 
+/**
+ * Returns the sorted blockers of the current phase. In `switch`, `observe` and `reverting`, hosts must have replaced
+ * their certificates. In the other phases, they must have loaded the phase's bundle, if it matters to them. Except
+ * after a leak, `observe` also lasts until the old certificates expire, or for one quiet window if that is shorter.
+ */
 export function findAuthorityBlockers(
   rotation: Rotation,
   { hosts, changesRoot }: AuthorityObservations,
@@ -149,7 +173,10 @@ export function hasLeftOutgoing({ phase }: Rotation, host: AuthorityHost): boole
   return phase === 'accept' ? host.outgoingUntilMs === null : missingCertificates(host) === null;
 }
 
-/** After a leak, one silent host must not use up the time in which the others replace their certificates. */
+/**
+ * Returns whether the accept phase after a leak has used half the time to its deadline, and so stops waiting. One
+ * silent host must not use up the time that the others need to replace their certificates.
+ */
 function stopsWaiting(rotation: Rotation, nowMs: number): boolean {
   if (rotation.reason !== 'leak' || rotation.phase !== 'accept') return false;
   return isHalfOver(rotation, rotation.terms.deadlineMs, nowMs) || !oldTokenVerifies(rotation, nowMs);

@@ -1,4 +1,7 @@
-/** Predicts a rotation from what the hub knows before it starts. */
+/**
+ * Predicts a rotation before it starts, for `rotation plan`: which participants verify or send the secret, what would
+ * block the rotation, and how long it would take.
+ */
 
 import { isHealthCheck } from '../evidence/checked-services.ts';
 import { listFronted } from '../evidence/wrapped-services.ts';
@@ -9,7 +12,7 @@ import { isEvicted, type RegisteredHost } from '../model/registry.ts';
 import { GROWING_BATCH, grownBatch } from '../pacing/batch-growth.ts';
 
 export interface Roles {
-  /** Probed programs of the team. */
+  /** The ids of the user's own programs that a probe or check tests. Health checks do not count. */
   readonly services: string[];
   /** The hub, and hosts whose agent has a listener. */
   readonly listeners: string[];
@@ -19,6 +22,7 @@ export interface Roles {
   readonly assumedSenders: string[];
 }
 
+/** Sorts the participants by their role. It leaves out evicted hosts, and hosts from which the token was unassigned. */
 export function findRoles(all: readonly Participant[]): Roles {
   const participants = all.filter((one) => !isEvicted(one) && !one.isReleased);
   const idsOf = (test: (one: Participant) => boolean) => participants.filter(test).map(({ id }) => id);
@@ -37,7 +41,7 @@ export function findRoles(all: readonly Participant[]): Roles {
   };
 }
 
-/** What is known now, and would keep some phase from ending. */
+/** Returns the problems that are already known and would block some phase, at most one for each participant. */
 export function predictBlockers(
   participants: readonly (RegisteredHost & Partial<Participant>)[],
   nowMs: number,
@@ -81,10 +85,16 @@ export interface Pace {
   readonly restarting?: number;
 }
 
-/** With wake-ups: a reload with the pause before its probe, one batch, and the hub's work for each host. */
+/**
+ * The estimated durations if the hub can wake hosts: a reload with the pause before its probe, one batch, and the hub's
+ * work for each host.
+ */
 const WOKEN = { probeMs: 3_000, batchMs: 500, hostMs: 3 } as const;
 
-/** Assumes that nothing blocks, and leaves out restarts of programs and the operator's own time. */
+/**
+ * Estimates how long it takes until all hosts have switched, how long the observe phase lasts, and the total. It
+ * assumes that nothing blocks, and does not include restarts of programs or time spent waiting for an operator.
+ */
 export function estimateDuration({ hosts, batch, heartbeatMs, observeMs, wakesHosts = false, restarting = 0 }: Pace): {
   readonly switchMs: number;
   readonly observeMs: number;
@@ -99,7 +109,7 @@ export function estimateDuration({ hosts, batch, heartbeatMs, observeMs, wakesHo
   return { switchMs, observeMs, totalMs: switchMs + observeMs + probeMs };
 }
 
-/** The first host switches alone. */
+/** Returns the number of batches, of which the first contains only one host. */
 function countBatches(hosts: number, batch: number): number {
   if (batch !== GROWING_BATCH) return hosts === 0 ? 0 : 1 + Math.ceil((hosts - 1) / batch);
   let batches = 0;

@@ -1,4 +1,11 @@
-/** What a phase can require of verifiers, callers and token files. Each kind of secret builds its table from these. */
+/**
+ * The requirements that must be met before a phase of a rotation can end. Each kind of secret builds its table of
+ * phases from these. A requirement says which participants it applies to, and returns the blocker for each that does
+ * not meet it. The comment on each function states what it requires.
+ *
+ * A "verifier" checks the token, and a "caller" sends it. The "retiring" version is the old one, and the version that
+ * "stays" is the new one; a rollback swaps them. A "probe" tests which versions a verifier accepts.
+ */
 
 import { isStartFailure } from '../../run/evaluate-processes.ts';
 import { callerKey } from '../evidence/callers.ts';
@@ -24,10 +31,14 @@ import { needsFix } from '../model/verdict.ts';
 import { isHalfOver } from '../model/window.ts';
 import type { Requirement, RequirementFactory } from './check-requirements.ts';
 
-/** Every verifier accepts both versions, and refuses a random value. */
+/**
+ * Requires that every verifier accepts both versions and refuses a random value. A server that accepts only one version
+ * at a time must accept either the old or the new one, and a vendor's server must accept the new one.
+ */
 export function everyVerifierAcceptsBoth(rotation: Rotation, observations?: Observations): Requirement<Participant> {
   const both = everyVerifierProbed(rotation, { accepts: [rotation.from, rotation.to], refuses: [] });
-  // For a server with one version, the item `one_version` asks the operator instead. They may have changed it already.
+  // For a server that accepts one version, the unverified item `one_version` asks the operator instead. The operator
+  // may already have given the server the new version.
   const findMissing = (one: Participant): Reason | null => {
     if (!acceptsOneVersion(one)) return both.findMissing(one);
     // A vendor's server does not get the new version at the switch, so it must accept that version now.
@@ -37,7 +48,9 @@ export function everyVerifierAcceptsBoth(rotation: Rotation, observations?: Obse
   return awaitingPods({ ...both, findMissing }, rotation.to, observations);
 }
 
-/** Once a host has the version that stays, each check on that host shows that its server accepts this version. */
+/**
+ * Requires that, once a host has the version that stays, each check on it shows that its server accepts that version.
+ */
 export function everyCheckPassed(rotation: Rotation): Requirement<Participant> {
   const version = stayingVersion(rotation);
   return {
@@ -51,14 +64,17 @@ export function everyCheckPassed(rotation: Rotation): Requirement<Participant> {
   };
 }
 
-/** No host finds that a database admits only its old login. */
+/**
+ * Requires that each host's test of the new database login passes, unless the old login fails too. Once half the time
+ * to a deadline has passed, a pending test no longer blocks, but a refused login still does.
+ */
 export function everyHostAdmitted(
   rotation: Rotation,
   _observations: Observations,
   _policy: EvidencePolicy,
   nowMs: number,
 ): Requirement<Participant> {
-  // A deadline ends the old login whatever the tests say, so they must leave hosts time to switch.
+  // A deadline disables the old login regardless of the tests, so they must leave hosts time to switch.
   const isLate = isHalfOver(rotation, rotation.terms.deadlineMs, nowMs);
   return {
     appliesTo: ({ kind, loginTest, isReleased }) =>
@@ -72,7 +88,7 @@ export function everyHostAdmitted(
   };
 }
 
-/** Every verifier refuses the retiring version, and accepts the other one. */
+/** Requires that every verifier refuses the retiring version, and accepts the version that stays. */
 export function everyVerifierRefusesRetiring(
   rotation: Rotation,
   observations?: Observations,
@@ -82,7 +98,10 @@ export function everyVerifierRefusesRetiring(
   return awaitingPods(probed, retiring, observations);
 }
 
-/** While the pods of a service are being updated, a wrong answer about the version that changes needs no fix. */
+/**
+ * Wraps a requirement so that, while a service's pods are being updated, a wrong answer about the `changing` version
+ * counts as not yet probed, and so needs no fix.
+ */
 function awaitingPods(
   probed: Requirement<Participant>,
   changing: number,
@@ -104,7 +123,10 @@ function awaitingPods(
   };
 }
 
-/** Every known caller has used only its assigned version since it was switched. */
+/**
+ * Requires that every host that sends the token has been assigned the version that stays, has been seen to use it, and
+ * has used no other since. In a switch phase without a deadline, the host's programs must also have restarted.
+ */
 export function everyCallerSwitched(rotation: Rotation, { participants }: Observations): Requirement<Participant> {
   const version = stayingVersion(rotation);
   // Declared callers send no heartbeats. The next phase finds them by the evidence of verifiers.
@@ -127,8 +149,9 @@ export function everyCallerSwitched(rotation: Rotation, { participants }: Observ
 }
 
 /**
- * A program sends the old version until its restart, and the next phase would take it for a forgotten caller. A failed
- * restart or a pause explains why no further host switches.
+ * Returns the blocker for a program on the host that has not restarted yet, if any. Such a program still sends the old
+ * version, and the next phase would mistake it for a forgotten caller. A failed restart or a paused program is reported
+ * first, because it explains why no further hosts switch.
  */
 function findRestart({ excluded }: Rotation, { id, tokenFiles }: Participant): Reason | undefined {
   const code = 'token_file_not_reloaded';
@@ -150,7 +173,7 @@ function findRestart({ excluded }: Rotation, { id, tokenFiles }: Participant): R
     ({ restartsAtSwitch, isReloaded, problem }) =>
       restartsAtSwitch && !isReloaded && [null, 'unreloaded', WAITING].includes(problem),
   );
-  return restarting && (findTurnWait(restarting) ?? { code, ...nameFile(restarting) });
+  return restarting && (findSlotWait(restarting) ?? { code, ...nameFile(restarting) });
 }
 
 const WAITING = 'token_file_restart_waiting';
@@ -161,8 +184,11 @@ function cannotRestart({ problem, restartsAtSwitch, programs = [] }: TokenFileSt
   return problem === 'unit_state_unknown' || programs.some(({ isBehind, obstacle }) => isBehind && obstacle);
 }
 
-/** A program that waits for no other host gets its turn with a later heartbeat. */
-function findTurnWait(file: TokenFileState): Reason | undefined {
+/**
+ * Returns the blocker for a file whose program is waiting for a restart slot, or `undefined` if it is not. A program
+ * that waits for no other host receives its slot with a later heartbeat.
+ */
+function findSlotWait(file: TokenFileState): Reason | undefined {
   const { problem, waitsFor, downService } = file;
   if (problem !== WAITING) return undefined;
   if (waitsFor === undefined) return { code: 'token_file_not_reloaded', ...nameFile(file) };
@@ -170,23 +196,30 @@ function findTurnWait(file: TokenFileState): Reason | undefined {
   return { code: 'restart_waiting', ...nameFile(file), waitsFor };
 }
 
-/** A Secret that the agent cannot write, or keep written, gives new pods the old version too. */
+/**
+ * Returns whether pods may still have the old version. That includes new pods, if the agent cannot write the Kubernetes
+ * Secret or keep it written.
+ */
 function hasOldPods(file: TokenFileState): boolean {
   const isUnwritten = file.restartsAtSwitch === true && file.problem?.startsWith('store_') === true;
   return isUnwritten || isReachingPods(file) || file.problem === 'jobs_running';
 }
 
+/** Returns whether a change to a store is still being rolled out to pods, without an error. */
 function isReachingPods({ store, restartsAtSwitch, isReloaded, problem }: TokenFileState): boolean {
   if (store === undefined || restartsAtSwitch !== true || isReloaded) return false;
   return [null, 'unwritten', 'rollout_unfinished', 'pods_updating'].includes(problem);
 }
 
-/** Every known caller has returned from the version of a superseded rotation to the old version. */
+/** Requires that every known caller has returned from the version of a superseded rotation to the old version. */
 export function everyCallerReturned(rotation: Rotation, observations: Observations): Requirement<Participant> {
   return { ...everyCallerSwitched({ ...rotation, phase: 'reverting' }, observations), ifNoneApplies: null };
 }
 
-/** No verifier has seen the retiring version for the whole quiet window, and all have reported recently. */
+/**
+ * Requires that no verifier has seen the retiring version for a whole quiet window, and that all have reported
+ * recently. The quiet window is the time for which a version must be unused before it can be disabled.
+ */
 export function everyVerifierQuiet(
   rotation: Rotation,
   _observations: Observations,
@@ -199,14 +232,15 @@ export function everyVerifierQuiet(
     if (problem !== undefined) return reasonOf(participant, { code: 'service_not_probed', problem });
     if (!needsUsage(participant)) return null;
     if (!reportsUsage) return reasonOfSilence(participant, 'usage_unreported');
-    // An unknown count is not zero.
+    // The count is missing, outdated or incomplete. An unknown count must not be treated as zero.
     if (evidence === null || nowMs - evidence.untilMs > reportedWithinMs || participant.gaps?.some(isCatchingUp)) {
       return reasonOf(participant, { code: 'usage_unknown' });
     }
     if (wasQuiet(evidence, quietWindowMs)) return null;
     const until = endOfQuiet(evidence, quietWindowMs);
     const { lastUseMs } = evidence;
-    // A counter names no callers. The count of a request from before this phase can still arrive during its start.
+    // A check's counter does not identify callers. A request from before this phase can still be counted shortly after
+    // the phase starts, so only later counts are reported as uses.
     const isCountedLate =
       participant.check !== undefined && lastUseMs !== null && lastUseMs > rotation.phaseStartedAtMs + reportedWithinMs;
     if (isCountedLate) return { code: 'old_version_counted', version, atMs: lastUseMs, ...until };
@@ -214,7 +248,10 @@ export function everyVerifierQuiet(
   });
 }
 
-/** Keeps naming the last caller of the retiring version while `everyVerifierQuiet` reports another problem. */
+/**
+ * Keeps reporting the last caller of the retiring version while `everyVerifierQuiet` reports a different problem for
+ * that verifier, such as an offline host.
+ */
 export function noCallerAtSilentVerifier(
   rotation: Rotation,
   observations: Observations,
@@ -238,7 +275,10 @@ export function noCallerAtSilentVerifier(
   };
 }
 
-/** Callers that have switched since need no fix. `everyCallerSwitched` names verified hosts that have not. */
+/**
+ * Returns a blocker for the verifier's latest caller of the retiring version, or `null` if there is none. It skips
+ * callers that have switched since, and authenticated hosts, which `everyCallerSwitched` reports.
+ */
 function findOldCaller(
   { kind, callersBehind }: Participant,
   { sources }: Evidence,
@@ -246,7 +286,7 @@ function findOldCaller(
   until: Pick<Reason, 'untilMs'>,
   excused: EvidencePolicy['excused'],
 ): Reason | null {
-  // The judgment of a caller does not include its requests to listeners.
+  // The evaluation that excuses a caller does not cover its requests to agents' listeners, so those still count.
   const isUnresolved = (key: string): boolean =>
     (callersBehind?.has(key) ?? true) && (kind === 'host' || !excused?.has(key));
   const newest = sources.find((source) => source.proven !== true && isUnresolved(callerKey(source)));
@@ -256,9 +296,9 @@ function findOldCaller(
 }
 
 /**
- * Every program that reads a token file was reloaded after the latest assignment. Such a program may verify callers,
- * and cannot be probed. So it must have both versions before any caller switches, and may lose one only after all have
- * switched.
+ * Requires that every program that reads a token file has been reloaded since the latest assignment. Such a program may
+ * verify callers without being probed. It must therefore have both versions before any caller switches, and may lose
+ * one only after all have switched.
  */
 export function everyTokenFileReloaded(rotation: Rotation): Requirement<Participant> {
   return everyTokenFile({ code: 'token_file_not_reloaded' }, (file) => file.isReloaded || isLeftAlone(rotation, file));
@@ -267,22 +307,22 @@ export function everyTokenFileReloaded(rotation: Rotation): Requirement<Particip
 /** These problems say nothing about the value in a store. */
 const STORE_OUTAGES: ReadonlySet<string | null> = new Set(['store_unreachable', 'store_denied', 'store_refused']);
 
-/** Whether this is a store in which the phase has nothing to change. */
+/** Returns whether the token file is a store in which this phase has nothing to change. */
 function isLeftAlone({ phase, terms }: Rotation, { store, problem }: TokenFileState): boolean {
   if (store === undefined || store.listsAccepted) return false;
   if (phase === 'accept') return true;
-  // The phase before has proven the value, unless a deadline ended it.
+  // The previous phase has already confirmed the store's value, unless a deadline ended that phase.
   const isProven = (phase === 'disable' || phase === 'withdrawing') && terms.deadlineMs === null;
   return isProven && !store.keepsVersions && STORE_OUTAGES.has(problem);
 }
 
-/** Every token file contains the version that stays in use. */
+/** Requires that every token file contains the version that stays. */
 export function everyTokenFileCurrent(rotation: Rotation): Requirement<Participant> {
   const missing = { code: 'token_file_outdated', version: stayingVersion(rotation) } as const;
   return everyTokenFile(missing, ({ isCurrent }) => isCurrent);
 }
 
-/** Every host was searched recently, and has no copy of the retiring version outside its token files. */
+/** Requires that every host was searched recently, and has no copy of the retiring version outside its token files. */
 export const everyHostSearched: RequirementFactory<Participant> = everyHostSearchedFor((scan) => scan);
 
 /** Like `everyHostSearched`, but only the copies that `select` leaves in a search count. */
@@ -317,7 +357,10 @@ function findFailureBeforeScan(rotation: Rotation, { tokenFiles }: Participant):
   return { code: 'token_file_not_reloaded', ...nameFile(failed), problem, ...(cause && { place: cause }) };
 }
 
-/** Every host with systemd was searched recently, so its unconnected daemons are known before a caller switches. */
+/**
+ * Requires a recent search of every host with systemd, so that unconnected daemons are known before any caller
+ * switches. It applies only if `awaitsReaders` is true.
+ */
 export function everyReaderKnown(rotation: Rotation): Requirement<Participant> {
   return {
     appliesTo: ({ kind, seesUnits, isReleased }) =>
@@ -336,7 +379,7 @@ function hasError({ problem }: TokenFileState): boolean {
   return problem !== null && problem !== WAITING && needsFix({ code: 'token_file_not_reloaded', problem });
 }
 
-/** Reports only one token file for each host, preferably one with an error. */
+/** Requires `isDone` of every token file. It reports only one file for each host, preferably one with an error. */
 function everyTokenFile(missing: Reason, isDone: (tokenFile: TokenFileState) => boolean): Requirement<Participant> {
   return {
     appliesTo: ({ tokenFiles }) => tokenFiles === null || tokenFiles.length > 0,
@@ -346,7 +389,7 @@ function everyTokenFile(missing: Reason, isDone: (tokenFile: TokenFileState) => 
       const withProblem = behind.filter(({ problem }) => problem !== null);
       const first = withProblem.find(hasError) ?? withProblem[0] ?? behind[0];
       if (first === undefined) return null;
-      const wait = findTurnWait(first);
+      const wait = findSlotWait(first);
       if (wait !== undefined) return reasonOf(participant, wait);
       const { problem, cause } = first;
       return reasonOf(participant, {
@@ -361,7 +404,10 @@ function everyTokenFile(missing: Reason, isDone: (tokenFile: TokenFileState) => 
   };
 }
 
-/** `findMissing` is only called for open listeners. A closed one may open at any time, and its evidence is outdated. */
+/**
+ * Requires that every verifier passes `findMissing`. A verifier that is closed, is no longer reported, or has not
+ * reported yet blocks without that call. A closed listener may open at any time, and its evidence is outdated.
+ */
 function everyVerifier(
   rotation: Rotation,
   findMissing: Requirement<Participant>['findMissing'],
@@ -377,7 +423,10 @@ function everyVerifier(
   };
 }
 
-/** These codes suggest an exclusion. On a cloned host, that could hide the callers of the original machine. */
+/**
+ * Returns the blocker for a service that is missing or reports no usage. On a cloned host it returns `host_cloned`
+ * instead, because the other two codes suggest an exclusion, which could hide the callers of the original machine.
+ */
 function reasonOfSilence(service: Participant, code: 'service_missing' | 'usage_unreported'): Reason {
   return reasonOf(service, { code: service.isCloned === true ? 'host_cloned' : code });
 }
@@ -399,7 +448,7 @@ function everyVerifierProbed(rotation: Rotation, wanted: Omit<Probe, 'randomRefu
   });
 }
 
-/** Returns the most serious problem. */
+/** Returns the most serious difference between a probe's result and the wanted result, or `null` if there is none. */
 function evaluateProbe(
   { accepts, refuses, randomRefused }: Probe,
   wanted: Omit<Probe, 'randomRefused'>,

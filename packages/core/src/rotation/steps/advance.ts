@@ -1,4 +1,7 @@
-/** Decides when a rotation moves to its next phase or back, and excludes participants. */
+/**
+ * Decides when a rotation moves to its next phase or starts a rollback, and which participants it stops waiting for.
+ * These are pure functions: the hub stores the rotation that they return. `model/phases.ts` describes the phases.
+ */
 
 import { RollcallError } from '../../errors.ts';
 import { type DataNeed, skipsKeyGate } from '../../uses/key-gate.ts';
@@ -13,9 +16,13 @@ import { versionRulesOf } from '../model/version-rules.ts';
 import { assertReal, isRehearsal } from './rehearsal.ts';
 
 /**
- * Whether the phase ends without an operator. `disable` can lock out callers, so it only starts automatically with
- * `--auto=all`. No version is disabled automatically on self-reported evidence alone.
- * `callersBehind`: callers whose latest request used the old version. Only an operator may lock them out.
+ * Returns whether the hub may end the current phase without an operator. It never may while the rotation is blocked or
+ * paused. Otherwise:
+ * - No version is disabled automatically if any verifier is probed only by its own agent.
+ * - Phases without a rollback (`planned`, `disable`, and those of a rollback) otherwise always continue.
+ * - Entering `disable` can lock out callers, so it requires `--auto=all` and no `callersBehind`, which are the callers
+ *   whose latest request used the old version. Only an operator may lock those out.
+ * - Any other step requires only that `auto` is not `off`.
  */
 export function continuesAutomatically(
   rotation: Rotation,
@@ -27,15 +34,18 @@ export function continuesAutomatically(
   const { next, rollback } = phases[rotation.phase];
   const disablesVersion = next === 'disable' || next === 'withdrawing';
   if (disablesVersion && participants.some((participant) => isOnlySelfReported(participant, rotation))) return false;
-  // After `disable` and during a rollback, there is nothing left to decide.
+  // In a phase without a rollback, there is nothing for an operator to decide.
   if (rollback === null) return true;
   const { auto } = rotation.terms;
   return next === 'disable' ? auto === 'all' && callersBehind.length === 0 : auto !== 'off';
 }
 
 /**
- * Moves the rotation to its next phase. `expectedPhase` is the phase that the operator saw, so that two operators
+ * Returns the rotation in its next phase. `expectedPhase` is the phase that the operator saw, so that two operators
  * cannot advance it twice. The result depends only on the arguments, so the caller can repeat it after a crash.
+ *
+ * Throws `phase_not_reached` or `rotation_moved_on` if the rotation is in another phase or has ended. Also throws
+ * `only_a_rehearsal`, `rotation_paused` or `phase_blocked`.
  */
 export function decideAdvance(
   rotation: Rotation,
@@ -57,8 +67,11 @@ export function decideAdvance(
 }
 
 /**
- * Starts a rollback, even while the rotation is paused. The master key cannot be rolled back: rotate it again instead.
- * If stored data needs the secret, the rollback always starts in `reverting`, where programs re-encrypt and verify it.
+ * Returns the rotation in the first phase of its rollback, and lifts any pause. If stored data needs the secret, the
+ * rollback starts in `reverting`, where programs re-encrypt and verify that data.
+ *
+ * Throws `no_rollback` if the phase has no rollback, if the rotation has a deadline, or for the master key, which must
+ * be rotated again instead.
  */
 export function decideRollback(rotation: Rotation, nowMs: number, need: DataNeed = 'none'): Rotation {
   const back = findRollbackPhase(rotation);
@@ -73,7 +86,7 @@ function findRollbackPhase(rotation: Rotation): Phase | null {
   return canRollBack ? rollbackPhase(rotation) : null;
 }
 
-/** What to offer an operator for a running rotation. */
+/** Returns which commands to offer an operator for a running rotation. */
 export function listActions(
   rotation: Rotation,
   blockers: readonly Blocker[],
@@ -88,12 +101,14 @@ export function listActions(
 }
 
 /**
- * `rotation exclude ID NAME…`: excludes more participants from a running rotation. `participants`: all of the registry,
- * or all that have the token.
+ * Returns the rotation with `names` added to its excluded participants, for `rotation exclude ID NAME…`. `participants`
+ * lists all hosts of the registry, or all participants that have the token. Throws `rotation_moved_on` if the rotation
+ * has ended, `exclude_unknown` for an unknown name, and `only_a_rehearsal` for a rehearsal that is not rolling back
+ * yet.
  */
 export function decideExclude(rotation: Rotation, names: readonly string[], participants: readonly string[]): Rotation {
   if (!isRunning(rotation)) throw new RollcallError('rotation_moved_on', { phase: rotation.phase });
-  // Only the rollback of a rehearsal may leave someone behind. Earlier, callers would switch without that verifier.
+  // A rehearsal allows exclusions only during its rollback. Before that, callers would switch without that verifier.
   if (rollbackPhase(rotation) !== null) assertReal(rotation);
   return {
     ...rotation,
@@ -108,20 +123,27 @@ function leadsTo(phase: Phase, target: Phase): boolean {
 }
 
 /**
- * Which steps of a rotation wait while the trust record cannot be written. Without the record, a restore would undo
- * them unnoticed. Deadlines, rollbacks and rotations after a leak take access away, so they never wait.
+ * Returns whether the start of a rotation must wait while the hub cannot write its trust record, the file that keeps a
+ * restore of the database from undoing changes unnoticed. A rotation after a leak never waits, and neither do deadlines
+ * and the start of a rollback, because they take access away.
  */
 export function startNeedsRecord(reason: RotationReason): boolean {
   return reason !== 'leak';
 }
 
-/** Whether the end of this phase disables a version or an auth method. A rehearsal must always be able to end. */
+/**
+ * Returns whether ending this phase must wait for the trust record, because it disables a version or an auth method in
+ * a planned rotation. A rehearsal must always be able to end, so it never waits.
+ */
 export function advanceNeedsRecord({ phase, reason }: Pick<Rotation, 'phase' | 'reason'>): boolean {
   const { next } = phases[phase];
   return reason === 'planned' && (next === 'disable' || next === 'withdrawing');
 }
 
-/** `writeFailure`: the error code of the last write of the trust record; `null` if it succeeded. */
+/**
+ * Returns the blocker `trust_record_unwritable` if the phase needs the trust record and its last write failed.
+ * `writeFailure` is the error code of that write, or `null` if it succeeded.
+ */
 export function findRecordBlockers(rotation: Rotation, writeFailure: string | null): readonly Blocker[] {
   if (writeFailure === null || !advanceNeedsRecord(rotation)) return [];
   return [{ who: 'hub', code: 'trust_record_unwritable', problem: writeFailure, sinceMs: rotation.phaseStartedAtMs }];

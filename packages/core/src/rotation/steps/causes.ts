@@ -1,6 +1,9 @@
 /**
- * One fault has many symptoms: a forgotten job is a blocker and later an unverified item, and a broken service shows in
- * every phase and between rotations. A cause is what they share, so that people hear of each fault once.
+ * Groups the problems of a rotation by their cause, so that the hub alerts operators once for each fault, and only
+ * after the fault has lasted for a while.
+ *
+ * One fault has many "symptoms". A forgotten job is first a blocker and later an unverified item, and a broken service
+ * shows up in every phase and between rotations. All symptoms of one fault get the same cause key.
  */
 import type { Unverified } from '../evidence/unverified.ts';
 import { type Blocker, isActionable } from '../model/blocker.ts';
@@ -13,14 +16,18 @@ export type Symptom = Pick<
 >;
 
 export interface Cause {
-  /** One service on many hosts has one key. */
+  /** Identifies the fault. The same service on many hosts has one key. */
   readonly key: string;
-  /** Each host is timed by itself. During a rolling deployment, some host always has the symptom, but none for long. */
+  /**
+   * If set, the duration is measured separately for each host. During a rolling deployment, some host always has the
+   * symptom, but none has it for long.
+   */
   readonly host?: string;
-  /** How long it must last. A cause with `Infinity` is timed, but calls nobody yet. */
+  /** How long the cause must last before the hub sends an alert. With `Infinity`, it is timed but not yet alerted. */
   readonly afterMs: number;
 }
 
+/** A group of symptoms that may stall a rotation, with their causes. */
 export interface Holdup {
   readonly reason: 'blocked' | 'unverified';
   readonly items: readonly Symptom[];
@@ -32,11 +39,13 @@ export interface HoldupContext {
   readonly heartbeatMs: number;
   readonly quietWindowMs: number;
   readonly issuerHost: string | undefined;
-  /** Nothing but unverified items keeps the phase from ending. */
+  /** Whether unverified items are all that keeps the phase from ending. */
   readonly needsDecision: boolean;
 }
 
-/** 15 minutes by default, which covers a reboot or a deployment. */
+/**
+ * The heartbeats for which a fault may last without an alert: 15 minutes by default, enough for a reboot or deployment.
+ */
 export const HEALING_HEARTBEATS = 90;
 const MAX_DELAY_MS = 86_400_000;
 
@@ -71,19 +80,25 @@ export function listBriefWaits(view: {
   return brief.filter(({ who, code }) => !draining.has(who) && !(code === 'scan_pending' && restarting.has(who)));
 }
 
-/** Returns whether a program of the host waits for a restart that follows a drain command. That command has its own timeout. */
+/**
+ * Returns whether a program of the host waits for a restart that follows a drain command. That command has its own
+ * timeout.
+ */
 function mayBeDraining({ tokenFiles }: Participant): boolean {
   return tokenFiles?.some(({ programs }) => programs?.some(({ drains, isBehind }) => drains && isBehind)) === true;
 }
 
-/** What may hold an unattended rotation until a person acts, the most urgent first. */
+/**
+ * Returns the groups of symptoms that may stall an unattended rotation until an operator acts, most urgent first. Each
+ * cause says how long it must last before an alert.
+ */
 export function findHoldups(
   view: { readonly blockers: readonly Blocker[]; readonly unverified?: readonly Unverified[] | undefined },
   { nowMs, heartbeatMs, quietWindowMs, issuerHost, needsDecision }: HoldupContext,
 ): Holdup[] {
   const { blocked, unverified } = judgePhase(view);
   const healingMs = HEALING_HEARTBEATS * heartbeatMs;
-  // A delay that is short beside the rotation itself. By default, it covers a host that is off for a night.
+  // A delay that is short compared with the rotation itself. By default, it covers a host that is off for a night.
   const delayMs = Math.min(MAX_DELAY_MS, quietWindowMs / 3);
   const mayReturn = ({ code, atMs }: Symptom): boolean =>
     code === 'host_offline' && atMs !== undefined && nowMs - atMs < delayMs;
@@ -101,9 +116,10 @@ export function findHoldups(
   // These should need only time. If they last, something hangs without an error.
   const slow = view.blockers.filter(isUnfinishedWork);
   const broken = holdup('blocked', toFix, healingMs);
-  // A pool may replace each broken host before that host's time is over.
+  // Also time each cause across all hosts, because a pool may replace each broken host before its own delay has passed.
   const onAnyHost = [...new Set(broken.causes.map(({ key }) => key))].map((key) => ({ key, afterMs: 4 * healingMs }));
-  // Such a caller restarts the quiet window with each run, so the phase never comes to a decision.
+  // An ambiguous caller restarts the quiet window with each run, so the phase would never reach the point of a
+  // decision.
   const ambiguous = needsDecision ? [] : toDecide.filter(({ code }) => code === 'caller_ambiguous');
   return [
     holdup('unverified', unverified.filter(isOpenDrop), 0),
@@ -114,7 +130,11 @@ export function findHoldups(
   ].filter(({ items }) => items.length > 0);
 }
 
-/** A wrong answer to a probe gets its own cause, so it is announced even if the service already has another fault. */
+/**
+ * Returns the causes of a symptom. Callers are grouped by name, services by their name across hosts, and all problems
+ * of the issuer together. A wrong answer to a probe gets an additional cause, so that it is alerted even if the service
+ * already has another fault.
+ */
 export function causesOf(symptom: Symptom, afterMs: number, issuerHost?: string): Cause[] {
   const { who, code, address, userAgent } = symptom;
   // The next run of a job can have another address, and reach another service.

@@ -1,6 +1,10 @@
 /**
- * A rehearsal is a rotation of a shared token that rolls back where a real one would disable the old version. These
- * functions decide when each phase ends, and what the rehearsal has found.
+ * Decides when each phase of a rehearsal ends, and what the rehearsal has found. A rehearsal is a trial rotation of a
+ * shared token. It runs through accept, switch and observe, and then rolls back where a real rotation would disable the
+ * old version.
+ *
+ * A rehearsal runs without an operator. If a phase stays blocked until its timeout, the blockers become "findings", and
+ * the rollback starts early.
  */
 
 import { RollcallError } from '../../errors.ts';
@@ -29,7 +33,10 @@ export interface ObservedRehearsal extends RehearsalTerms {
   readonly callersBehind: readonly Caller[];
   /** Hosts that were never told to send the new version, and verify nothing. */
   readonly unswitched: readonly string[];
-  /** The hub refuses the new version: the database was restored from a backup, and the rehearsal had ended since. */
+  /**
+   * Whether the hub refuses the new version, because the database was restored from a backup, and the rehearsal had
+   * ended since that backup was made.
+   */
   readonly isRefused: boolean;
 }
 
@@ -42,11 +49,11 @@ export interface RehearsalClock {
 }
 
 export interface RehearsalStep {
-  /** The same phase if it has timed out, but cannot end. */
+  /** The phase to enter. It is the current phase if that has timed out, but cannot end. */
   readonly next: Phase;
   /** What a real rotation would have waited for, or cut off. */
   readonly findings: readonly Blocker[];
-  /** What a real rotation would have asked about. Absent if there is nothing. */
+  /** The items that a real rotation would have asked an operator to confirm. Absent if there are none. */
   readonly unverified?: readonly Unverified[];
   /** The items that only warn, on the step that starts the rollback. Absent if there are none. */
   readonly warnings?: readonly Unverified[];
@@ -56,12 +63,18 @@ export function isRehearsal({ reason }: Pick<Rotation, 'reason'>): boolean {
   return reason === 'rehearsal';
 }
 
-/** Operators cannot steer a rehearsal, because each of their commands could make it refuse a caller or never end. */
+/**
+ * Throws `only_a_rehearsal` if the rotation is a rehearsal. Operators cannot control a rehearsal, because their
+ * commands could make it refuse a caller or never end.
+ */
 export function assertReal(rotation: Rotation): void {
   if (isRehearsal(rotation)) throw new RollcallError('only_a_rehearsal');
 }
 
-/** Returns `null` while the phase continues without a finding. */
+/**
+ * Returns the phase that the rehearsal enters next, with the findings of the current phase, or `null` while the current
+ * phase continues. An unaccepted unverified item starts the rollback instead of the next phase.
+ */
 export function decideRehearsalStep(observed: ObservedRehearsal, clock: RehearsalClock): RehearsalStep | null {
   const step = stepByBlockers(observed, clock);
   const { rollback } = phases[observed.rotation.phase];
@@ -77,12 +90,12 @@ export function decideRehearsalStep(observed: ObservedRehearsal, clock: Rehearsa
     ({ address }) => address === undefined,
   );
   // No operator confirms a rehearsal, so it never switches callers to a version that a service might reject.
-  const judged = unverified.length === 0 ? step : { ...step, next: rollback, unverified };
+  const decided = unverified.length === 0 ? step : { ...step, next: rollback, unverified };
   const warnings = items.filter(({ isWarning }) => isWarning);
-  return judged.next === rollback && warnings.length > 0 ? { ...judged, warnings } : judged;
+  return decided.next === rollback && warnings.length > 0 ? { ...decided, warnings } : decided;
 }
 
-/** An operator accepts the rejected requests of a server with one version for real rotations, not for a test. */
+/** Removes the acceptance from `one_version`. It permits rejected requests in real rotations, but not in a trial. */
 function forRehearsal(item: Unverified): Unverified {
   const { accepted: _accepted, ...unaccepted } = item;
   return item.code === 'one_version' ? unaccepted : item;
@@ -100,12 +113,12 @@ function stepByBlockers(observed: ObservedRehearsal, clock: RehearsalClock): Reh
   const isTimedOut = elapsedMs >= timeLimitMs(observed, clock) && isSettled;
 
   if (rotation.phase === 'observe') {
-    // Uses are dated when their report arrives, which can take this long.
+    // A use gets the time at which its report arrives, which can be this much later.
     const lagMs = limits.freshIntervals * clock.heartbeatMs;
     const isComplete =
       elapsedMs >= observeMs + lagMs &&
       findUnobserved(observed).length === 0 &&
-      blockers.every(({ code }) => results.has(code));
+      blockers.every(({ code }) => conclusiveCodes.has(code));
     const isOver = blockers.length === 0 || isComplete || isTimedOut;
     return isOver ? { next: 'reverting', findings: findCutOff(observed, rotation.phaseStartedAtMs + lagMs) } : null;
   }
@@ -121,7 +134,10 @@ function stepByBlockers(observed: ObservedRehearsal, clock: RehearsalClock): Reh
   return { next: rollback ?? next, findings: awaited };
 }
 
-/** Verifiers that saw no use, but were interrupted and have not yet recorded for as long as the rehearsal observes. */
+/**
+ * Returns `period_missed` for each verifier that saw no use, but whose recording was interrupted and has not yet run
+ * for `observeMs` since.
+ */
 function findUnobserved({ rotation, participants, blockers, observeMs }: ObservedRehearsal): Unverified[] {
   const { phaseStartedAtMs: sinceMs } = rotation;
   const waiting = new Set(blockers.filter(({ code }) => code === 'quiet_window').map(({ who }) => who));
@@ -134,8 +150,8 @@ function findUnobserved({ rotation, participants, blockers, observeMs }: Observe
     .map(({ id }) => ({ who: id, code: 'period_missed', sinceMs }));
 }
 
-/** Blockers of the observe phase that more waiting would not explain any better. */
-const results: ReadonlySet<BlockerCode> = new Set([
+/** The blockers of the observe phase that are already a result, so that waiting longer would add nothing. */
+const conclusiveCodes: ReadonlySet<BlockerCode> = new Set([
   'quiet_window',
   'old_version_used',
   'old_version_counted',
@@ -143,7 +159,10 @@ const results: ReadonlySet<BlockerCode> = new Set([
   'copy_found',
 ]);
 
-/** Blockers that never clear by themselves, and are no sign that anyone has the new version. */
+/**
+ * The blockers that never clear by themselves, and that do not suggest that anyone has the new version. A timeout may
+ * end `reverting` only if all remaining blockers are among these.
+ */
 const blindSpots: ReadonlySet<BlockerCode> = new Set([
   'usage_unreported',
   'scan_timed_out',
@@ -154,7 +173,7 @@ const blindSpots: ReadonlySet<BlockerCode> = new Set([
   'token_unassigned',
 ]);
 
-/** Blockers of the last phase with which an issued credential may still work. */
+/** The blockers of the last phase which mean that the issued credential may still work. */
 const unprovenEndings: ReadonlySet<BlockerCode> = new Set([
   'issuer_silent',
   'issuer_gone',
@@ -171,7 +190,10 @@ function timeLimitMs(
   return rotation.phase === 'reverting' ? quietWindowMs + phaseTimeoutMs : phaseTimeoutMs;
 }
 
-/** A blocker names only the latest caller of each verifier, so the callers come from the evidence itself. */
+/**
+ * Returns what a real rotation would have cut off or waited for at the end of the observe phase. Callers are read from
+ * the evidence itself, because a blocker lists only the latest caller of each verifier.
+ */
 function findCutOff(
   { rotation, blockers, callersBehind, participants, warnsBecause }: ObservedRehearsal,
   fromMs: number,
@@ -193,7 +215,10 @@ function findCutOff(
   ];
 }
 
-/** Whether a phase has outlasted its time limit by far: the rollback waits for an operator, or no hub drives it. */
+/**
+ * Returns whether a running rehearsal's phase has exceeded its time limit by `limits.rehearsalOverdueMs`. Either the
+ * rollback is waiting for an operator, or no hub is advancing it.
+ */
 export function isRehearsalStuck(
   rehearsal: RehearsalTerms & Pick<ObservedRehearsal, 'rotation'>,
   clock: Pick<RehearsalClock, 'nowMs' | 'quietWindowMs'>,
@@ -202,7 +227,10 @@ export function isRehearsalStuck(
   return isRunning(rehearsal.rotation) && lateMs >= limits.rehearsalOverdueMs;
 }
 
-/** A rehearsal prevents `secret enable`. So a schedule waits until callers that a real rotation cut off have shown up. */
+/**
+ * Returns when a scheduled rehearsal may start: at least one quiet window after a real rotation finished. A running
+ * rehearsal prevents `secret enable`, so callers that the rotation cut off need time to show up first.
+ */
 export function rehearsalDueMs(
   scheduledMs: number,
   newest: Rotation | undefined,

@@ -1,6 +1,10 @@
 /**
- * Returns hosts to the old version while a verifier refuses the new one. Only probes count, because anyone can cause a
- * refused request. Verifiers keep both versions throughout, so a return enables nothing.
+ * Decides when the hub temporarily returns all hosts to the old version, because a verifier (a program that checks the
+ * token) refuses the new one. Unlike a rollback, a "return" only pauses the rotation, which resumes by itself once the
+ * verifier has accepted the new version for a while.
+ *
+ * Only probes count as evidence, because anyone can cause a refused request. Verifiers keep both versions throughout,
+ * so a return does not make any version valid again.
  */
 import { acceptsOneVersion } from '../evidence/checked-services.ts';
 import type { Blocker } from '../model/blocker.ts';
@@ -14,10 +18,10 @@ export interface Answer {
   readonly probe: Pick<Probe, 'accepts' | 'refuses'> | null;
 }
 
-/** The returns of one rotation. */
+/** How often the hosts of one rotation have been returned to the old version. */
 export interface Returns {
   readonly count: number;
-  /** Since when the cause of the last one is gone. */
+  /** Since when the cause of the last return has been fixed, or `null` if it is not fixed. */
   readonly fixedAtMs: number | null;
 }
 
@@ -37,11 +41,15 @@ interface ReturnFacts {
 const FIRST_WAIT_HEARTBEATS = 3;
 const LONGEST_WAIT_MS = 86_400_000;
 
-/** A deadline would lock out the hosts that have returned. */
+/**
+ * Returns whether the hub may return hosts to the old version: only in the switch or observe phase of a planned
+ * rotation without a deadline. A deadline would lock out the hosts that had returned.
+ */
 export function mayReturn({ reason, terms, phase }: Rotation): boolean {
   return reason === 'planned' && terms.deadlineMs === null && (phase === 'switch' || phase === 'observe');
 }
 
+/** Returns the latest probe result of each service that the rotation waits for, and of the issuer if one is given. */
 export function answersOf(rotation: Rotation, participants: readonly Participant[], issuer?: Answer): Answer[] {
   const excluded = new Set(rotation.excluded);
   const answers = participants
@@ -57,7 +65,7 @@ export function answersOf(rotation: Rotation, participants: readonly Participant
   return answers.concat(issuer ?? []).filter(({ who }) => !isExcluded(who, excluded));
 }
 
-/** The verifiers that only the old version still passes. */
+/** Returns a blocker for each verifier that accepts the old version and refuses the new one. */
 export function findRefusals(rotation: Rotation, answers: readonly Answer[]): Blocker[] {
   const { from, to, phaseStartedAtMs: sinceMs } = rotation;
   return answers
@@ -65,7 +73,14 @@ export function findRefusals(rotation: Rotation, answers: readonly Answer[]): Bl
     .map(({ who }) => ({ who, code: 'version_rejected', version: to, sinceMs }));
 }
 
-/** `null`: nothing changes. */
+/**
+ * Returns the next step, or `null` if nothing changes:
+ * - `returned`: a verifier refuses the new version, so the rotation pauses and goes back to the switch phase.
+ * - `waiting`: the rotation stays paused, but the verifier that it waits for, or the time of the fix, has changed.
+ * - `resumed`: the fix has lasted long enough, or a return is no longer allowed.
+ *
+ * No return starts during an operator's pause, or while another verifier accepts only the new version.
+ */
 export function decideReturn(
   rotation: Rotation,
   facts: ReturnFacts,
@@ -80,16 +95,21 @@ export function decideReturn(
   const [refusal] = findRefusals(rotation, answers);
   const isHeldByOperator = pausedBecause !== null && 'reason' in pausedBecause;
   if (!isAllowed || refusal === undefined || isHeldByOperator) return null;
-  // The return would only move the outage to that verifier.
+  // If a verifier accepts only the new version, a return would just move the outage to that verifier.
   if (answers.some((answer) => acceptsOnly(answer, to, from))) return null;
   return {
     kind: 'returned',
-    // Not the accept phase, whose rollback would withdraw the new version while an offline host still sends it.
+    // Use `switch` and not `accept`, whose rollback would withdraw the new version while an offline host still sends
+    // it.
     rotation: { ...pauseFor(rotation, refusal.who), phase: 'switch', phaseStartedAtMs: nowMs, canary: null },
     returns: { count: returns.count + 1, fixedAtMs: null },
   };
 }
 
+/**
+ * Resumes the rotation once no verifier has refused the new version for three heartbeats. That wait is four times as
+ * long after each further return, up to one day.
+ */
 function awaitFix(
   rotation: Rotation,
   { answers, returns }: ReturnFacts,
@@ -114,7 +134,10 @@ function resume(rotation: Rotation, returns: Returns, nowMs: number): ReturnStep
   return { kind: 'resumed', rotation: { ...rotation, pausedBecause: null, phaseStartedAtMs: nowMs }, returns };
 }
 
-/** `rotation resume`. If the operator's pause came during a return, the rotation waits for that verifier again. */
+/**
+ * Returns the rotation after `rotation resume`. If the operator paused it while hosts had been returned to the old
+ * version, it goes back to waiting for that verifier.
+ */
 export function endPause(rotation: Rotation): Rotation {
   const who = refusingVerifier(rotation) === undefined ? causeOfReturn(rotation) : undefined;
   return who === undefined ? { ...rotation, pausedBecause: null } : pauseFor(rotation, who);

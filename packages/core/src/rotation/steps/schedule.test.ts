@@ -27,7 +27,7 @@ it.each([
   ['was rolled back before a rehearsal', run('switch', { to: 3, reason: 'rehearsal' }), 'rolled_back', true],
   ['was repeated by hand', run('done', { to: 3 }), null, false],
   ['was done before another was rolled back', run('rolled_back', { from: 2, to: 3 }), null, false],
-])('judges a run that %s', (_what, newest, unfinished, isOverdue) => {
+])('evaluates a run that %s', (_what, newest, unfinished, isOverdue) => {
   const { state } = evaluateSchedule('rotation', { dueMs: DAY }, run('planned'), at(DAY));
   expect(evaluateSchedule('rotation', state, newest, at(DAY + HOUR - 1)).isOverdue).toBe(false);
   expect(evaluateSchedule('rotation', state, newest, at(DAY + HOUR))).toMatchObject({

@@ -1,4 +1,8 @@
-/** When a schedule starts a run, and when a run is late. Rotations and rehearsals follow the same rule. */
+/**
+ * Decides when a schedule starts its next "run", which is a rotation or a rehearsal (a trial rotation that always rolls
+ * back), and when a run is overdue. Both kinds follow the same rule. A schedule is either a fixed period or a cron
+ * expression.
+ */
 import { limits } from '../../limits.ts';
 import { isSecondPass } from '../model/passes.ts';
 import { isRunning, type Rotation } from '../model/phases.ts';
@@ -19,13 +23,13 @@ export interface ScheduleState {
 export interface ScheduleClock {
   readonly nowMs: number;
   readonly quietWindowMs: number;
-  /** Of a signing key's signatures, for which each run waits. */
+  /** For a signing key: the lifetime of its signatures, for which each run must wait. */
   readonly lifetimeMs?: number | undefined;
-  /** The schedule's first time after this one. */
+  /** Returns the schedule's first time after the given time. */
   readonly nextAfter: (ms: number) => number;
-  /** Whether `nextAfter` adds a period, which every completed rotation begins anew. */
+  /** Whether the schedule is a fixed period, which each completed rotation restarts. */
   readonly isPeriod?: boolean;
-  /** The first time within the allowed hours that is not before this one. */
+  /** Returns the first time within the allowed hours, at or after the given time. */
   readonly nextAllowed?: (ms: number) => number;
   /** Whether the last attempt to start failed. */
   readonly hasFailed?: boolean;
@@ -34,22 +38,30 @@ export interface ScheduleClock {
 export interface ScheduleVerdict {
   /** Differs from the given state if the newest rotation counts as the run that was due. */
   readonly state: ScheduleState;
-  /** `held`: a schedule never supersedes anything. `closed`: the run is due, but outside the allowed hours. */
+  /**
+   * What to do now. `wait`: no run is due. `held`: a run is due, but another is still running, and a schedule never
+   * supersedes it. `closed`: a run is due, but the allowed hours are closed. `start`: start the run.
+   */
   readonly step: 'wait' | 'held' | 'closed' | 'start';
   readonly startMs: number;
-  /** Set until the version of the last run has been replaced. */
+  /** The state of the last run while its version has not been replaced, and `null` otherwise. */
   readonly unfinished: 'running' | 'rolled_back' | null;
   readonly isOverdue: boolean;
 }
 
+/**
+ * Returns whether to start a run now, when the next run starts, and whether the schedule is overdue. It is overdue if a
+ * run should have started long ago, or if the last run has stalled without replacing its version. `newest` is the
+ * secret's newest rotation or rehearsal, whoever started it.
+ */
 export function evaluateSchedule(
   work: ScheduledWork,
   stored: ScheduleState,
   newest: Rotation | undefined,
   clock: ScheduleClock,
 ): ScheduleVerdict {
-  const own = newest !== undefined && isRehearsal(newest) === (work === 'rehearsal') ? newest : undefined;
-  const state = own === undefined ? stored : countRun(stored, own, clock);
+  const lastOfKind = newest !== undefined && isRehearsal(newest) === (work === 'rehearsal') ? newest : undefined;
+  const state = lastOfKind === undefined ? stored : countRun(stored, lastOfKind, clock);
   const { nowMs, isPeriod = false, hasFailed = false, nextAllowed = (ms: number): number => ms } = clock;
   const firstMs = nextAllowed(rotationDueMs(state.dueMs, newest, clock.quietWindowMs));
   const opensMs = nextAllowed(nowMs);
@@ -58,28 +70,32 @@ export function evaluateSchedule(
   const step = nowMs < firstMs ? 'wait' : isBusy ? 'held' : isClosed ? 'closed' : 'start';
   const startMs = step === 'closed' && !hasFailed ? opensMs : firstMs;
   const isLate = (sinceMs: number): boolean => nowMs - sinceMs >= limits.rehearsalOverdueMs;
-  const isHealthy = isUnderway(own) || (isClosed && own?.phase === 'accept' && own.pausedBecause === null);
-  // A period that is shorter than a rotation means "as often as possible".
+  const isHealthy =
+    isUnderway(lastOfKind) || (isClosed && lastOfKind?.phase === 'accept' && lastOfKind.pausedBecause === null);
+  // A period shorter than a rotation means "as often as possible", so a healthy rotation that delays the next is not
+  // late.
   const isExcused =
     isPeriod &&
     isHealthy &&
-    own !== undefined &&
-    !isLate(nextAllowed(own.phaseStartedAtMs + (clock.lifetimeMs ?? 0) + WINDOWS_PER_PHASE * clock.quietWindowMs));
+    lastOfKind !== undefined &&
+    !isLate(
+      nextAllowed(lastOfKind.phaseStartedAtMs + (clock.lifetimeMs ?? 0) + WINDOWS_PER_PHASE * clock.quietWindowMs),
+    );
   const startsLate = isLate(startMs) && !isExcused;
 
   const { lastRun } = state;
   const current = (newest?.phase === 'done' ? newest.to : newest?.from) ?? 0;
   if (lastRun === undefined || current > lastRun.from)
     return { state, step, startMs, unfinished: null, isOverdue: startsLate };
-  const unfinished = own !== undefined && isRunning(own) ? 'running' : 'rolled_back';
+  const unfinished = lastOfKind !== undefined && isRunning(lastOfKind) ? 'running' : 'rolled_back';
   const isStalled = !isHealthy && isLate(lastRun.startedAtMs);
   return { state, step, startMs, unfinished, isOverdue: isStalled || startsLate };
 }
 
-/** Any run, scheduled or manual, satisfies every scheduled time before it. */
+/** Returns the schedule's state after counting a run. Any run, scheduled or manual, satisfies all earlier due times. */
 function countRun(state: ScheduleState, run: Rotation, { nowMs, nextAfter, isPeriod }: ScheduleClock): ScheduleState {
   const { startedAtMs, from } = run;
-  // Nobody wants the same run again right after its rollback, which is also how each rehearsal ends.
+  // A run that rolled back counts from its end, so that it is not repeated immediately. Every rehearsal ends that way.
   const atMs = run.phase === 'rolled_back' ? run.phaseStartedAtMs : startedAtMs;
   // A run that a wrong clock dated in the future must not cancel the runs until then.
   if (atMs > nowMs + limits.clockJumpMs) return state;
@@ -89,7 +105,10 @@ function countRun(state: ScheduleState, run: Rotation, { nowMs, nextAfter, isPer
   return { dueMs: nextAfter(atMs), ...(!isRehearsal(run) && { lastRun: { startedAtMs, from } }) };
 }
 
-/** Once hosts switch, a healthy rotation may take days, and the alerts for running rotations take over. */
+/**
+ * Returns whether the run is past its accept phase, or is a second pass, and is neither paused nor rolling back. Such a
+ * rotation may take days even if it is healthy, and the alerts for running rotations cover it.
+ */
 function isUnderway(run: Rotation | undefined): boolean {
   return (
     run?.pausedBecause === null &&
@@ -97,7 +116,11 @@ function isUnderway(run: Rotation | undefined): boolean {
   );
 }
 
-/** A new run prevents `secret enable`, so it waits until callers that the last rotation cut off have shown up. */
+/**
+ * Returns when a scheduled run may start. For a shared secret, that is at least one quiet window after the last
+ * rotation finished. A running rotation prevents `secret enable`, so callers that the last rotation cut off need time
+ * to show up first.
+ */
 export function rotationDueMs(scheduledMs: number, newest: Rotation | undefined, quietWindowMs: number): number {
   const isShared = newest !== undefined && versionRulesOf(newest.secret).isShared;
   return isShared ? rehearsalDueMs(scheduledMs, newest, { quietWindowMs }) : scheduledMs;

@@ -1,6 +1,9 @@
 /**
- * A new rotation of a shared token can end a running one, and never reuses its version, which may have leaked too. At
- * most two versions are accepted, so callers of that version first return to the old one. This is the recall.
+ * Decides when a new rotation of a shared token supersedes (ends and replaces) a running one, and how callers get off
+ * the superseded version. The new rotation never reuses that version, which may have leaked too.
+ *
+ * Verifiers accept at most two versions, so callers of the superseded version first return to the old version. This is
+ * the "recall". Below, `superseded` is the ended rotation, and `real` is the new one.
  */
 import { RollcallError } from '../../errors.ts';
 import { limits } from '../../limits.ts';
@@ -14,7 +17,12 @@ import { isEvicted } from '../model/registry.ts';
 import { shortestDeadlineMs } from '../time/shortest-deadline.ts';
 import { isRehearsal, type RehearsalClock } from './rehearsal.ts';
 
-/** Whether a start for this reason ends `latest`. After a leak, a rotation that is not superseded can take a deadline. */
+/**
+ * Returns whether starting a rotation for `reason` supersedes `latest`. Any real rotation supersedes a running
+ * rehearsal. Only a rotation after a leak supersedes a real one, and only if that is in `disable` or a rollback, or has
+ * no deadline and is in `accept` or has returned its hosts to the old version. Otherwise, the operator can give the
+ * running rotation a deadline instead.
+ */
 export function isSuperseded(latest: Rotation, reason: RotationReason): boolean {
   if (!isRunning(latest) || reason === 'rehearsal') return false;
   if (isRehearsal(latest)) return true;
@@ -25,7 +33,10 @@ export function isSuperseded(latest: Rotation, reason: RotationReason): boolean 
   return phase === 'disable' || phase === 'reverting' || phase === 'withdrawing';
 }
 
-/** Until when verifiers still accept the new version of `superseded`, so that its callers can return; `null`: not at all. */
+/**
+ * Returns the time until which verifiers still accept the new version of `superseded`, so that its callers can return
+ * to the old version. Returns `null` if no recall is needed, or if the deadline leaves no time for one.
+ */
 export function decideRecall(superseded: Rotation, real: Rotation, heartbeatMs: number): number | null {
   if (!needsRecall(superseded)) return null;
   const { startedAtMs, terms } = real;
@@ -39,8 +50,9 @@ export function decideRecall(superseded: Rotation, real: Rotation, heartbeatMs: 
 }
 
 /**
- * A recall ends a version before the deadline. So this throws `would_strand` with the participants that may still send
- * that version and that the hub cannot move in time, unless `real` excludes them. No rehearsal may delay a real rotation.
+ * Throws `would_strand` with the participants that may still send the superseded version, and that the hub cannot move
+ * in time, unless `real` excludes them. The recall would lock them out even before the deadline. It never throws for a
+ * superseded rehearsal, which must not delay a real rotation.
  */
 export function assertMayRecall(
   superseded: Rotation,
@@ -60,7 +72,10 @@ export function assertMayRecall(
   coverExclude({ exclude: [], excluded: real.excluded }, ids, [], 'would_strand');
 }
 
-/** `secret disable` ends a recall early. Throws `would_strand` with the hosts that have not returned and are not excluded. */
+/**
+ * Checks that `secret disable` may end a recall early. Throws `would_strand` with the hosts that have not returned to
+ * the old version and are not excluded.
+ */
 export function assertMayEndRecall(real: Rotation, participants: readonly Participant[]): void {
   const excludedIds = new Set(real.excluded);
   const hosts = participants
@@ -79,7 +94,10 @@ function mustStillReturn(participant: Participant, { from }: Rotation): boolean 
   return provenVersion !== from || sendsOld || !hasFiles;
 }
 
-/** `callers` last sent the version of the superseded rotation. They may be the attacker, so a deadline limits the wait. */
+/**
+ * Returns a blocker for each caller whose last request used the superseded version less than a quiet window ago. Such a
+ * caller may be the attacker, so with a deadline, the blockers expire at the end of the recall.
+ */
 export function findRecallBlockers(
   real: Rotation,
   callers: readonly Caller[],
@@ -94,11 +112,15 @@ export function findRecallBlockers(
   });
 }
 
+/** Returns whether callers may be sending the rotation's new version while the old version is still accepted. */
 function needsRecall({ phase }: Rotation): boolean {
   return phase === 'reverting' || (phases[phase].rollback !== null && phases[phase].callerSends.after === 'new');
 }
 
-/** Callers switch twice before the deadline: back, and then to the newest version. The second switch gets half the time. */
+/**
+ * Returns the latest end of the recall, or `Infinity` without a deadline. Callers switch twice before the deadline:
+ * back to the old version, and then to the newest. The second switch gets at least half of the time.
+ */
 function endOfRecall({ startedAtMs, terms: { deadlineMs } }: Rotation, heartbeatMs: number): number {
   if (deadlineMs === null) return Number.POSITIVE_INFINITY;
   return deadlineMs - Math.max(Math.ceil((deadlineMs - startedAtMs) / 2), shortestDeadlineMs(heartbeatMs));

@@ -1,4 +1,8 @@
-/** Starts the rotation of a shared token, and sets its deadline. */
+/**
+ * Decides the start of a shared token's rotation, and sets and evaluates its "deadline": the time at which the old
+ * version is refused, regardless of blockers. A rotation after a leak must have a deadline. A participant is "stranded"
+ * if the deadline would lock it out.
+ */
 
 import { RollcallError } from '../../errors.ts';
 import { coverExclude } from '../model/exclude.ts';
@@ -28,9 +32,13 @@ export interface TokenStartRequest {
 }
 
 /**
- * Throws `rotation_running` (each secret has only one rotation at a time), `deadline_missing`, `window_out_of_bounds`,
- * `no_participant`, or `hosts_without_pin` with their names. `latest` is the newest rotation of this secret, running or
- * ended; pass `null` for a first rotation, or if the new rotation supersedes the running one.
+ * Returns a new rotation in the accept phase, from the current version to a version number that was never used.
+ * `latest` is the secret's newest rotation, running or ended. Pass `null` if there is none, or if the new rotation
+ * supersedes it.
+ *
+ * Throws `rotation_running` (a secret has only one rotation at a time), `no_participant`, `exclude_unknown`, or an
+ * error of `readDeadline`. A planned rotation also throws `hosts_without_pin`, with the hosts that have no pinned key
+ * and are not excluded.
  */
 export function decideTokenStart(
   latest: Rotation | null,
@@ -67,7 +75,7 @@ export function decideTokenStart(
   };
 }
 
-/** The next command for an operator who cannot start a rotation after a leak, because `running` is in the way. */
+/** Returns what to do for an operator who cannot start a rotation after a leak, because this rotation is running. */
 export function hintAfterLeak({ secret, phase, pausedBecause }: Rotation): { readonly hint: string } {
   const resume = pausedBecause === null ? '' : `Run \`rollcall rotation resume ${secret}\`. `;
   const next = isBeforeDisable(phase)
@@ -78,7 +86,10 @@ export function hintAfterLeak({ secret, phase, pausedBecause }: Rotation): { rea
   return { hint: resume + next };
 }
 
-/** A rotation with a deadline never waits for an operator, because the deadline would then cut off every host at once. */
+/**
+ * Returns the terms with this deadline. A deadline raises `auto` from `off` to `to_disable`, because a rotation that
+ * waited for an operator until its deadline would cut off every host at once.
+ */
 export function withDeadline({ auto, batch }: Pick<Terms, 'auto' | 'batch'>, deadlineMs: number | null): Terms {
   return { auto: deadlineMs !== null && auto === 'off' ? 'to_disable' : auto, batch, deadlineMs };
 }
@@ -99,8 +110,8 @@ export function isDisableDue(rotation: Rotation, nowMs: number): boolean {
 }
 
 /**
- * Whether the rotation has reached `disable` on evidence, not by a deadline. Then every awaited host has switched, even
- * one that has not confirmed the assignment of this phase yet.
+ * Returns whether the rotation reached `disable` on evidence, and not because its deadline passed. Every host that it
+ * waited for has then switched, even one that has not yet confirmed the assignment of this phase.
  */
 export function hasEveryoneSwitched(rotation: Rotation): boolean {
   const { phase, phaseStartedAtMs } = rotation;
@@ -113,7 +124,10 @@ export interface TokenDeadlineRequest {
   readonly heartbeatMs: number;
 }
 
-/** `rotation set-deadline --until TIME --exclude NAME…` for a shared token. */
+/**
+ * Returns the rotation with the deadline of `rotation set-deadline --until TIME --exclude NAME…`. Hosts that have not
+ * switched, and all declared callers, must be excluded. Throws `only_a_rehearsal`, or an error of `shortenDeadline`.
+ */
 export function decideTokenDeadline(
   rotation: Rotation,
   request: TokenDeadlineRequest,
@@ -132,7 +146,15 @@ export interface DeadlineParticipants {
   readonly participants: readonly string[];
 }
 
-/** The new deadline must be earlier than the old one, and is never in the past. All `stranded` must be excluded. */
+/**
+ * Returns the rotation with a first or an earlier deadline. A time slightly in the past counts as now. Throws:
+ * - `rotation_moved_on` from `disable` on, and during a rollback.
+ * - `window_not_shortened` if the deadline is not earlier than the current one.
+ * - `deadline_passed` if the time is well in the past.
+ * - `would_strand` unless all `stranded` participants are excluded, or `window_out_of_bounds` if the deadline is also
+ *   too near for them to switch.
+ * - `exclude_unknown` if an excluded name is not a participant.
+ */
 export function shortenDeadline(
   rotation: Rotation,
   { untilMs, exclude, heartbeatMs }: TokenDeadlineRequest,
@@ -159,11 +181,16 @@ function isStranded(participant: Participant, { to }: Rotation): boolean {
   return participant.kind === 'caller' || (participant.sends && participant.provenVersion !== to);
 }
 
+/** Returns whether the phase is `planned`, `accept`, `switch` or `observe`. */
 export function isBeforeDisable(phase: Phase): boolean {
   return phase === 'planned' || phases[phase].rollback !== null;
 }
 
-/** Throws `deadline_missing` after a leak without a deadline, `window_out_of_bounds` or `hub_time_jumped`. */
+/**
+ * Validates the requested deadline, and returns it, or `null` if there is none. Throws `deadline_missing` after a leak
+ * without a deadline, `window_out_of_bounds` if it is too near or too far, and `hub_time_jumped` if it has already
+ * passed by a wall clock that the hub has not confirmed.
+ */
 export function readDeadline(
   {
     reason,

@@ -1,6 +1,10 @@
 /**
- * The hub's time is the stored time plus elapsed time, corrected by the wall clock. A wall clock that is far ahead is
- * unconfirmed. Until an operator or enough hosts confirm it, deadlines follow elapsed time.
+ * Computes "hub time", the clock for deadlines, so that a wrong wall clock can neither trigger a deadline early nor
+ * extend it. Hub time is the stored time plus the elapsed monotonic time. It follows the wall clock forward in steps of
+ * up to `limits.clockJumpMs`, and never follows it backward by itself.
+ *
+ * A wall clock that is further ahead is "unconfirmed". Until an operator or enough hosts confirm it, deadlines follow
+ * elapsed time. A "rewind" is an operator's command that sets hub time back.
  */
 
 import { RollcallError } from '../../errors.ts';
@@ -30,26 +34,29 @@ export interface ClockState {
   readonly time: HubTime;
   /** How often an operator has set the time back. */
   readonly rewinds: number;
-  /** The next start continues at this time or later. */
+  /** The last stored time. After a restart, the hub continues at this time or later. */
   readonly savedMs: number;
   readonly savedMonotonic: number;
   /**
-   * Whether the hub must move its deadlines before it catches up with its wall clock. This holds only once for each start
-   * or rewind. Otherwise, a wall clock that keeps jumping could postpone a deadline forever.
+   * Whether hub time may lack the time for which the hub was down, because the wall clock was wrong at the start. The
+   * hub must then move its deadlines before it catches up with its wall clock. This is set only once for each start or
+   * rewind. Otherwise a wall clock that keeps jumping could postpone a deadline forever.
    */
   readonly hasMissedDowntime: boolean;
   /** The latest time that a corrected wall clock has shown. The clock can go wrong again before the hub catches up. */
   readonly correctedMs: number;
 }
 
-/** One row for each event. Each returns the next state. */
+/** One function for each event that affects the hub's clock. Each returns the next state. */
 export const clockTransitions = {
+  /** The hub has started with this stored time. */
   start({ floorMs: savedMs, rewinds }: StoredTime, reading: ClockReading): ClockState {
     const time = startHubTime(savedMs, reading);
     const hasMissedDowntime = !matchesWallClock(time, reading);
     return { time, rewinds, savedMs, savedMonotonic: time.monotonicMs, hasMissedDowntime, correctedMs: 0 };
   },
 
+  /** The hub has read its clocks. */
   read(state: ClockState, reading: ClockReading): ClockState {
     const time = readHubTime(state.time, reading, state.hasMissedDowntime);
     const hasMissedDowntime = state.hasMissedDowntime && !matchesWallClock(time, reading);
@@ -76,40 +83,52 @@ export const clockTransitions = {
     return { ...state, time, rewinds: stored.rewinds, savedMs: stored.floorMs, hasMissedDowntime, correctedMs };
   },
 
-  /** The wall clock was confirmed. An earlier time is already stored, with `rewinds`. A later time is not stored yet. */
+  /**
+   * The wall clock was confirmed. If that sets the time back, the new time is already stored, together with `rewinds`.
+   * A later time is not stored yet.
+   */
   accept(state: ClockState, time: HubTime, rewinds: number = state.rewinds): ClockState {
     const savedMs = Math.min(state.savedMs, time.nowMs);
     return { ...state, time, rewinds, savedMs, hasMissedDowntime: false, correctedMs: 0 };
   },
 };
 
+/** Returns whether the two times differ by more than `limits.clockSkewMs`. */
 export function isTimeJump(before: HubTime, after: HubTime): boolean {
   return Math.abs(after.nowMs - before.nowMs) > limits.clockSkewMs;
 }
 
-/** Starts with the stored time. Without one (`null` or 0) the hub is new, and trusts its wall clock. */
+/**
+ * Returns hub time at startup, beginning from the stored time. If that is `null` or 0, the hub is new and trusts its
+ * wall clock. Throws `unavailable` if the stored time is not a finite number.
+ */
 export function startHubTime(storedMs: number | null, reading: ClockReading): HubTime {
   if (storedMs !== null && !Number.isFinite(storedMs)) {
     throw new RollcallError('unavailable', { because: 'hub_time_unreadable' });
   }
-  return storedMs === null || storedMs === 0 ? acceptHubTime(reading) : judge(storedMs, reading);
+  return storedMs === null || storedMs === 0 ? acceptHubTime(reading) : reconcileWithWallClock(storedMs, reading);
 }
 
 /**
- * The next reading. It includes all elapsed time, so setting the wall clock back extends no deadline.
+ * Returns hub time at the next reading. It includes all elapsed time, so setting the wall clock back extends no
+ * deadline.
  *
- * A hub that started with a wrong wall clock has missed its own downtime. Catching up could pass a deadline, so the
- * corrected wall clock stays unconfirmed until the hub has moved its deadlines.
+ * A hub that started with a wrong wall clock has missed its own downtime (`hasMissedDowntime`). Catching up could pass
+ * a deadline, so the corrected wall clock stays unconfirmed until the hub has moved its deadlines.
  */
 export function readHubTime(state: HubTime, reading: ClockReading, hasMissedDowntime = false): HubTime {
   const elapsedMs = Math.max(0, reading.monotonicMs - state.monotonicMs);
   const expectedMs = state.nowMs + elapsedMs;
-  const next = judge(expectedMs, reading);
+  const next = reconcileWithWallClock(expectedMs, reading);
   const jumpMs = next.nowMs - expectedMs;
   return hasMissedDowntime && jumpMs > limits.clockNoiseMs ? { ...next, nowMs: expectedMs, aheadMs: jumpMs } : next;
 }
 
-function judge(expectedMs: number, { wallMs, monotonicMs }: ClockReading): HubTime {
+/**
+ * Advances to a wall clock that is slightly ahead. Otherwise keeps `expectedMs`, and records a large offset in
+ * `aheadMs`.
+ */
+function reconcileWithWallClock(expectedMs: number, { wallMs, monotonicMs }: ClockReading): HubTime {
   // An unreadable wall clock is ignored.
   const aheadMs = Number.isFinite(wallMs) ? wallMs - expectedMs : 0;
   if (Math.abs(aheadMs) > limits.clockJumpMs) return { nowMs: expectedMs, aheadMs, monotonicMs };
@@ -117,6 +136,7 @@ function judge(expectedMs: number, { wallMs, monotonicMs }: ClockReading): HubTi
 }
 
 export interface StoredTime {
+  /** The stored hub time, below which no replica may start. */
   readonly floorMs: number;
   /** How often an operator has set the time back. */
   readonly rewinds: number;
@@ -127,13 +147,16 @@ export function supersedesTime(stored: StoredTime, own: StoredTime): boolean {
   return stored.rewinds === own.rewinds ? stored.floorMs > own.floorMs : stored.rewinds > own.rewinds;
 }
 
-/** Hub time after the wall clock was confirmed. Only this can set hub time back. */
+/** Returns hub time set to a confirmed wall clock. Only this can set hub time back. Throws `malformed_time`. */
 export function acceptHubTime({ wallMs, monotonicMs }: ClockReading): HubTime {
   if (!Number.isFinite(wallMs)) throw new RollcallError('malformed_time');
   return { nowMs: wallMs, aheadMs: 0, monotonicMs };
 }
 
-/** Stricter than `aheadMs === 0`, which also holds for a wall clock that is a few minutes behind. */
+/**
+ * Returns whether hub time is within `limits.clockNoiseMs` of the wall clock. This is stricter than `aheadMs === 0`,
+ * which is also true for a wall clock that is a few minutes behind.
+ */
 export function matchesWallClock({ nowMs }: HubTime, { wallMs }: ClockReading): boolean {
   return Math.abs(wallMs - nowMs) <= limits.clockNoiseMs;
 }
@@ -184,8 +207,9 @@ export interface TimeChange {
 }
 
 /**
- * Moves a deadline after hub time was corrected. A deadline that had passed stays passed. One that was set by a clock
- * that was ahead keeps its remaining time. A planned one leaves hosts enough time to switch.
+ * Returns a deadline adjusted for a correction of hub time, or `null` if there is none. A deadline that had passed
+ * stays passed. A deadline that was set while the clock was ahead keeps its remaining time. Except after a leak, the
+ * result leaves hosts at least `shortestMs` to switch.
  */
 export function moveDeadline({ untilMs, leaked, setAtMs }: Deadline, change: TimeChange): number | null {
   const { beforeMs, afterMs, shortestMs, longestMs } = change;

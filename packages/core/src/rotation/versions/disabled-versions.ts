@@ -1,6 +1,7 @@
 /**
- * Disabled versions of a shared token. Verifiers refuse them, but the hub keeps their values for a while, so that an
- * operator can enable one again for a caller that every check has missed.
+ * The rules for the disabled versions of a shared token. Verifiers refuse a disabled version, but the hub keeps its
+ * value for a while. With `secret enable`, an operator can make verifiers accept it again temporarily, for a caller
+ * that the rotation missed. When the retention period ends, the hub destroys the value.
  */
 
 import { RollcallError } from '../../errors.ts';
@@ -21,22 +22,25 @@ export interface TokenVersion {
   readonly enabledUntilMs: number | null;
 }
 
-/** Uses the hub's clock. A missing or unreadable expiry counts as passed. */
+/**
+ * Returns whether a disabled version is enabled at `nowMs` (hub time). A missing or unreadable expiry counts as passed.
+ */
 export function isEnabled({ state, enabledUntilMs }: TokenVersion, nowMs: number): boolean {
   return state === 'disabled' && isWindowOpen(enabledUntilMs, nowMs);
 }
 
 /**
- * Whether verifiers accept an enabled version. A rotation needs both places, except while callers return from the
- * version of a superseded rotation.
+ * Returns whether verifiers can accept an enabled version. They accept at most two versions, and a running rotation
+ * needs both, except in `planned`, while callers return from the version of a superseded rotation.
  */
 export function hasRoomForEnabled(running: Rotation | null, nowMs: number): boolean {
   return running === null || (running.phase === 'planned' && oldTokenVerifies(running, nowMs));
 }
 
 /**
- * Adds the disabled versions to an assignment. The host accepts the one that an operator enabled again, unless a
- * rotation runs, and recognizes the others. Only the newest are included, because each assignment carries their values.
+ * Returns an assignment's versions with the disabled versions added. The host accepts a version that an operator has
+ * enabled, unless `isRotating` is set. The others go into `refuse`, so that the host can recognize their callers. Only
+ * the most recently disabled are included, because each assignment carries their values.
  */
 export function withDisabledVersions(
   sets: AssignmentSets,
@@ -61,20 +65,29 @@ function numberOf({ version }: TokenVersion): number {
   return version;
 }
 
-/** What happens to the version that a rotation takes out of use. After a leak, it can never be enabled again. */
+/**
+ * Returns whether the version that a rotation takes out of use is disabled or destroyed. A leaked version is destroyed,
+ * so that it can never be enabled again. So is any version of a secret that keeps no disabled versions.
+ */
 export function endOfVersion(rotation: Rotation): 'disabled' | 'destroyed' {
   if (!versionRulesOf(rotation.secret).keepsDisabledVersions) return 'destroyed';
   return rotation.reason === 'leak' && retiringVersion(rotation) === rotation.from ? 'destroyed' : 'disabled';
 }
 
-/** `disable` when a temporary enable has expired, `destroy` when the retention period has ended. */
+/**
+ * Returns the change that is due for a disabled version: `disable` if its temporary enabling has expired, `destroy` if
+ * its retention period has ended, and `null` otherwise.
+ */
 export function dueChange(version: TokenVersion, nowMs: number): 'disable' | 'destroy' | null {
   if (version.state !== 'disabled' || isEnabled(version, nowMs)) return null;
   if (version.enabledUntilMs !== null) return 'disable';
   return nowMs >= destroyAtMs(version) ? 'destroy' : null;
 }
 
-/** An unknown time yields NaN, which is never due, so the value is not destroyed by mistake. */
+/**
+ * Returns when a disabled version is destroyed. If the time of disabling is unknown, it returns NaN, which is never
+ * due, so that the value is not destroyed by mistake.
+ */
 export function destroyAtMs({ disabledAtMs }: TokenVersion): number {
   return (disabledAtMs ?? Number.NaN) + limits.disabledVersionKeptMs;
 }
@@ -85,8 +98,9 @@ export interface EnableRequest {
 }
 
 /**
- * `secret enable`: returns the expiry. Throws `version_unknown`, `rotation_running`, `version_accepted`,
- * `version_leaked`, `version_destroyed`, `version_enabled` if another one is enabled, or `window_out_of_bounds`.
+ * Checks that `secret enable` may enable the version, and returns when the enabling expires. Throws `version_unknown`,
+ * `rotation_running`, `version_accepted`, `version_leaked`, `version_destroyed`, `version_enabled` if another version
+ * is enabled, or `window_out_of_bounds`.
  */
 export function decideEnable(
   versions: readonly TokenVersion[],
@@ -106,19 +120,28 @@ export function decideEnable(
   return nowMs + forMs;
 }
 
-/** An attacker who has one version often has the earlier ones too, and that of a superseded rotation. */
+/**
+ * Returns whether the version is older than the new version of any rotation after a leak. An attacker who has one
+ * version often has the earlier ones too, and the version of a superseded rotation.
+ */
 export function isLeaked(version: number, rotations: readonly Rotation[]): boolean {
   return rotations.some(({ reason, to }) => reason === 'leak' && version < to);
 }
 
-/** `secret disable`: throws `version_not_enabled`, `version_unknown`, `version_accepted` or `version_destroyed`. */
+/**
+ * Checks that `secret disable` applies: the version must be temporarily enabled. Throws `version_not_enabled`,
+ * `version_unknown`, `version_accepted` or `version_destroyed`.
+ */
 export function assertEnabled(versions: readonly TokenVersion[], wanted: number, nowMs: number): void {
   const version = findVersion(versions, wanted);
   assertDisabled(version);
   if (!isEnabled(version, nowMs)) throw new RollcallError('version_not_enabled', { version: wanted });
 }
 
-/** `secret destroy`: throws `version_enabled`, `version_unknown`, `version_accepted` or `version_destroyed`. */
+/**
+ * Checks that `secret destroy` applies: the version must be disabled, and not temporarily enabled. Throws
+ * `version_enabled`, `version_unknown`, `version_accepted` or `version_destroyed`.
+ */
 export function assertDestroyable(versions: readonly TokenVersion[], wanted: number, nowMs: number): void {
   const version = findVersion(versions, wanted);
   assertDisabled(version);

@@ -1,6 +1,7 @@
 /**
- * Decides whether an old value may still work after an operator has supplied its successor. The hub disables the old
- * version, but only the operator can revoke its value in the system that issued it.
+ * Tracks whether the old value of a secret may still work, after a rotation to a value that an operator supplied, such
+ * as a vendor's API key. The hub disables the old version, but only the operator can revoke its value in the system
+ * that issued it. The hub reminds the operator until a test or the operator shows that the value no longer works.
  */
 import { RollcallError } from '../../errors.ts';
 import { isHealthCheck, isOfVendor } from '../evidence/checked-services.ts';
@@ -41,14 +42,16 @@ export function evaluateOldValue(version: number, facts: OldValueFacts): OldValu
 }
 
 /**
- * Returns whether any server that Rollcall does not manage rejects `version`. A rollback cannot make that server accept it
- * again, whatever the other tests show. An excluded check does not count, because Rollcall may manage its server.
+ * Returns whether any server that Rollcall does not manage rejects `version`. A rollback cannot make that server accept
+ * the version again, whatever the other tests show. An excluded check does not count, because Rollcall may manage its
+ * server.
  */
 export function isRejectedByUnmanaged(version: number, facts: OldValueFacts, excluded: readonly string[]): boolean {
   const excludedIds = new Set(excluded);
   return listServers(facts).unmanaged.some((server) => !isExcluded(server.id, excludedIds) && rejects(server, version));
 }
 
+/** Returns the tested servers, and those among them whose accepted versions Rollcall certainly does not control. */
 function listServers({
   participants: all,
   isIssuedByHand,
@@ -63,14 +66,14 @@ function listServers({
       ({ verifies, kind, tokenFiles }) =>
         (kind === 'host' && verifies) || tokenFiles?.some((file) => file.checksTokens),
     );
-  // Otherwise, only the operator can have made a server accept two versions.
+  // Without a secondary or a verifier of Rollcall's own, only the operator can have made a server accept two versions.
   const mayBeManaged = hasSecondary || (hasOwnVerifier && !isIssuedByHand);
   const isUnmanaged = (server: Participant): boolean =>
     isOfVendor(server) || (server.check === 'two_versions' && !mayBeManaged);
   return { servers, unmanaged: servers.filter(isUnmanaged) };
 }
 
-/** A server that accepts no version may only be broken. */
+/** Returns whether the server rejects the version and accepts another. One that accepts none may simply be broken. */
 function rejects({ probe }: Participant, version: number): boolean {
   return probe?.randomRefused === true && probe.refuses.includes(version) && probe.accepts.length > 0;
 }
@@ -87,12 +90,17 @@ export function listUnrevoked<Value extends OldValue>(values: readonly Value[] =
   return values.filter(({ state }) => state === 'unrevoked');
 }
 
-/** Returns whether hosts no longer send the version. It may be enabled for a while. */
+/**
+ * Returns whether the version is disabled or destroyed, so that hosts no longer send it. It may be temporarily enabled.
+ */
 export function isRetiredVersion({ state }: Pick<TokenVersion, 'state'>): boolean {
   return state === 'disabled' || state === 'destroyed';
 }
 
-/** For `secret declare --revoked`. Throws `version_unknown`, or `version_accepted` or `version_enabled` if the version is in use. */
+/**
+ * Checks that `secret declare --revoked` may confirm this version as revoked. Throws `version_unknown`, or
+ * `version_accepted` or `version_enabled` if the version is still in use.
+ */
 export function assertMayConfirmRevoked(versions: readonly TokenVersion[], wanted: number, nowMs: number): void {
   const version = versions.find((one) => one.version === wanted);
   if (version === undefined) throw new RollcallError('version_unknown', { version: wanted });
