@@ -89,8 +89,8 @@ export function rewrite(
 
 /**
  * Returns whether a rewrite changes this copy. It changes every copy, except that an empty list of keys stays as it is
- * while there is no second version. In that case, an empty secondary receives the primary token, unless it is meant to
- * be empty while only one version is accepted (`isEmptyWhenIdle`).
+ * while there is no second version. An empty secondary then receives the primary token, unless the server is known to
+ * reject an empty token (`isEmptyWhenIdle`), which makes it safe to leave the secondary empty.
  */
 export function isWritten({ opening }: Copy, list: ValueList | undefined, other: Value | undefined): boolean {
   return opening === undefined || other !== undefined || (list?.format === 'single' && !list.isEmptyWhenIdle);
