@@ -1,6 +1,8 @@
 /**
- * First use: pins the key that a host has published, without a join token. Off by default; an operator turns it on for
- * a limited time.
+ * Implements `pin accept-first-use`. Trust on first use pins the key that a host has published in its heartbeats,
+ * without a join token to vouch for it. It is off by default, and an operator turns it on for a limited time. It then
+ * applies only to the keys that eligible hosts have already published. A host is "exposed" if it has no pinned key and
+ * is not eligible, for example because it has published two different keys.
  */
 
 import { limits } from '@rollcall/core/limits';
@@ -21,7 +23,10 @@ import type { Basics, Caches } from '../../hub.ts';
 import { observeFirstUse } from '../../secrets/master-key/observe-registry.ts';
 import { commitChange } from '../../transactions/refresh.ts';
 
-/** Counts all hosts, and lists one page of them: those whose ids come after `after`. */
+/**
+ * Returns the exposure report: counts for the whole registry, and one page of the exposed and eligible hosts whose ids
+ * sort after `after`. If more pages follow, `next` is the value of `after` for the next one.
+ */
 export async function showExposure(hub: Caches, after = ''): Promise<ExposureAnswer> {
   const policy = policyOf(hub);
   const now = hub.clock.now();
@@ -40,22 +45,27 @@ export async function showExposure(hub: Caches, after = ''): Promise<ExposureAns
       open += 1;
       openUntilMs = Math.max(openUntilMs ?? 0, untilMs);
     }
-    const judged = judgeFirstUse(host, policy, now);
-    if (judged === null) return;
-    if ('why' in judged) exposed += 1;
-    if (judged.id <= after) return;
+    const result = judgeFirstUse(host, policy, now);
+    if (result === null) return;
+    if ('why' in result) exposed += 1;
+    if (result.id <= after) return;
     isEnd = hosts.length + eligible.length < limits.hostsPerPage;
     if (!isEnd) return;
-    last = judged.id;
-    if ('why' in judged) {
-      const { firstSeenAtMs, ...row } = judged;
+    last = result.id;
+    if ('why' in result) {
+      const { firstSeenAtMs, ...row } = result;
       hosts.push({ ...row, firstSeenAt: toTimeOrNull(firstSeenAtMs) });
-    } else eligible.push(judged);
+    } else eligible.push(result);
   });
   const firstUse = { until: toTimeOrNull(openUntilMs), hosts: open };
   return { exposed, hosts, eligible, examined, firstUse, ...(isEnd ? {} : { next: last }) };
 }
 
+/**
+ * Turns first use on for the keys of the currently eligible hosts, or off for all hosts. The pin itself is set at each
+ * host's next heartbeat. Turning it on throws `exposure_not_acknowledged`, `nothing_eligible`, `window_out_of_bounds`
+ * or `hub_time_jumped`.
+ */
 export async function acceptFirstUse(
   hub: Caches,
   body: AcceptFirstUseBody,
@@ -70,7 +80,8 @@ async function turnOn(
   body: Extract<AcceptFirstUseBody, { on: true }>,
   actor: Actor,
 ): Promise<AcceptFirstUseAnswer> {
-  // The operator gave a time at which first use ends. If the hub's clock is behind, it would end later.
+  // The operator gave an absolute expiry. If the hub's clock is behind, first use would stay on for longer than
+  // intended.
   assertTimeTrusted(hub.clock.read());
   const exposure = await measure(hub, tx);
   const request = { exposedAcknowledged: body.exposed, untilMs: Date.parse(body.until) };
@@ -100,7 +111,7 @@ async function turnOff(hub: Caches, tx: Tx, actor: Actor): Promise<AcceptFirstUs
   return { until: null, accepted: [], exposed: exposed.length };
 }
 
-/** Returns the hosts for which first use was on. */
+/** Turns first use off for all keys, and returns the hosts for which it was on. */
 export async function closeFirstUse(hub: Basics, tx: Tx): Promise<string[]> {
   const accepted = await listAccepted(hub, tx);
   await writeHostKeys(
@@ -120,7 +131,7 @@ async function listObserved(hub: Basics, tx: Tx): Promise<ObservedKey[]> {
   return [...byHost.values()].flatMap((keys) => (keys === 'unreadable' ? [] : keysInState(keys, 'observed')));
 }
 
-/** Call before the transaction writes: see `Registry.visitAll`. */
+/** Returns the exposed and the eligible hosts. Call it before the transaction writes: see `Registry.visitAll`. */
 async function measure(hub: Caches, tx: Tx): Promise<Exposure> {
   const hosts: FirstUseHost[] = [];
   await observeFirstUse(hub, tx, (host) => hosts.push(host));

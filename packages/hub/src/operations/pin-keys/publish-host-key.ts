@@ -1,4 +1,12 @@
-/** Decides whether to trust the host key in a heartbeat, and stores the result in the same transaction. */
+/**
+ * Evaluates the public key that a host publishes in each heartbeat. The hub encrypts the host's secrets only to its
+ * pinned key, and a heartbeat alone never changes the pin. A key other than the pinned one becomes:
+ * - pinned, if an operator has approved it or has allowed trust on first use for it;
+ * - pending, if the host has a different pin, until an operator approves or rejects it;
+ * - observed, if the host has no pin.
+ *
+ * The decision and its result are stored in one transaction. The answer is cached for later heartbeats with that key.
+ */
 
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
@@ -39,7 +47,7 @@ interface Publication {
   readonly from: string;
 }
 
-/** Reloads the host in memory if its trust has changed. */
+/** Decides on a key that has no cached answer, and reloads the host's registry entry if anything was stored. */
 async function publishHostKey(hub: Caches, entry: HostEntry, publication: Publication): Promise<PinAnswer> {
   const sent = readHostKey(publication.body);
   const { decision, changed } =
@@ -62,7 +70,10 @@ interface Decided {
   readonly changed: boolean;
 }
 
-/** Without a usable key nothing can change, so an active host gets its answer from memory. */
+/**
+ * Returns the decision from memory if an active host sent no usable key, because nothing can change then. Returns
+ * `undefined` if the decision needs the database.
+ */
 function decideWithoutKey(hub: Basics, entry: HostEntry, key: PublishedKey): Decided | undefined {
   const { status, isBanned: banned, pinFingerprint: fingerprint, pinTrustSource: trustSource } = entry;
   if ('fingerprint' in key || status !== 'active' || !entry.areKeysReadable) return undefined;
@@ -93,7 +104,8 @@ async function decide(hub: Caches, tx: Tx, { host: id, body, from }: Publication
   if (key === undefined) return { decision, changed: false };
   switch (decision.kind) {
     case 'pinned': {
-      // An operator approved the fingerprint without knowing the suite. The heartbeat itself must succeed.
+      // An operator approved the fingerprint without knowing the key's algorithm. Treat a weaker key as malformed
+      // instead of throwing, because the heartbeat itself must succeed.
       if (keys !== 'unreadable' && isDowngrade(keysInState(keys, 'pinned')[0]?.public, key))
         return decide(hub, tx, { host: id, body, from }, { published: { state: 'malformed' } });
       const after = await setPin(hub, tx, host, decision.pin, key);
@@ -178,8 +190,8 @@ function actorOf(host: string): Actor {
 }
 
 /**
- * Returns whether the key was stored. A few are enough, because two different keys already exclude the host from first
- * use.
+ * Stores a key of a host that has no pin, and returns whether it did. Storing only a few keys per host is enough,
+ * because two different keys already exclude the host from first use.
  */
 async function observe(
   hub: Basics,
@@ -227,7 +239,7 @@ interface Seen {
   readonly from: string;
 }
 
-/** The key's fingerprint or, failing that, its state. Compared with the previous heartbeat. */
+/** Returns the key's fingerprint or, if it has none, its state. This identifies the key across heartbeats. */
 function publicationText(body: HeartbeatBody): string {
   return typeof body.hostKey === 'string' ? body.hostKey : textOf(readHostKey(body).published);
 }
@@ -261,8 +273,8 @@ function readHostKey({ hostKey }: HeartbeatBody): SentHostKey {
 }
 
 /**
- * The hub stores the full key of a host without a pin when it first sees it. After that, the host sends only the
- * fingerprint.
+ * Completes a bare fingerprint with the stored key, if there is one. The hub stores the full key of a host without a
+ * pin when it first sees it. After that, the host sends only the fingerprint.
  */
 function withObservedKey(observed: readonly ObservedKey[], sent: SentHostKey): SentHostKey {
   const { published } = sent;
@@ -275,37 +287,49 @@ function valid(key: HostPublicKey): SentHostKey {
   return { published: { state: 'valid', fingerprint: key.fingerprint }, key };
 }
 
-/** Evaluates the host key in a heartbeat. An unchanged key gets the cached result without a database query. */
+/**
+ * Returns the state of the heartbeat's key for the response, which may also ask the host to replace the key or to erase
+ * its former one. An unchanged key gets the cached result without a database query. Throws `unauthenticated` if the
+ * host may not publish a key, or `unavailable` if the hub cannot rely on its stored pin.
+ */
 export async function evaluateHostKey(hub: Caches, heartbeat: ReceivedHeartbeat): Promise<PinAnswer> {
   const { sender, body, from, time } = heartbeat;
   const { entry } = sender;
-  const pin = evaluateAgain(heartbeat) ?? (await publishHostKey(hub, entry, { host: entry.id, body, from }));
+  const pin = evaluateFromCache(heartbeat) ?? (await publishHostKey(hub, entry, { host: entry.id, body, from }));
   if (entry.publishing === null) entry.withoutKeyAt = time.nowMs;
   if (pin.state !== 'pinned' || hub.trust.problem !== null) return pin;
   const aged: PinAnswer = hasOverlapEnded(hub, entry, time.nowMs) ? { ...pin, eraseFormer: true } : pin;
   return withNextSuite(entry, isNewKeyDue(hub, heartbeat) ? { ...aged, rotate: true } : aged);
 }
 
-/** The answer to a heartbeat that the hub does not record, such as a replay. */
+/**
+ * Returns the state of the stored pin, for a heartbeat that the hub does not record, such as a replay. Throws
+ * `unavailable` if the pin's row is damaged.
+ */
 export function pinForIgnored(hub: Basics, entry: HostEntry): PinAnswer {
   return hub.trust.problem === null ? withNextSuite(entry, knownPin(entry)) : knownPin(entry);
 }
 
-/** Not `rotate`: an agent of release 0.1.0 would answer that with another X25519 key, again and again. */
+/**
+ * Asks a host with an X25519 key to replace it with an X-Wing key. This uses `nextSuite` instead of `rotate`, which a
+ * 0.1.0 agent would answer with another X25519 key, again and again.
+ */
 function withNextSuite(entry: HostEntry, answer: PinAnswer): PinAnswer {
   return entry.pinSuite === 'x25519' && mayReplaceKey(entry) ? { ...answer, nextSuite: 'x-wing' } : answer;
 }
 
 /**
- * An outdated counter in a heartbeat freezes nothing, because anyone with a bearer can send one. The hub asks for a new
- * key instead, and the host then repeats its counter under a proof of its key.
+ * Returns whether the host should replace its key, because the key is due or the heartbeat has an outdated proof
+ * counter. Such a counter suggests a copied disk, but does not freeze the key, because anyone with the host's token can
+ * send it. The request for a new key makes the host repeat its counter together with a proof of its key.
  */
 function isNewKeyDue({ settings }: Basics, { sender: { entry }, body, time }: ReceivedHeartbeat): boolean {
   const dueMs = newKeyDueMs(entry, settings.hostKeyMaxAgeMs);
   return dueMs !== null && (time.nowMs >= dueMs || (body.counter ?? 0) < entry.proofs.counter);
 }
 
-function evaluateAgain({ sender: { entry }, body, from, time }: ReceivedHeartbeat): PinAnswer | undefined {
+/** Returns the answer from memory if the key is the pinned one or the same as last time, and otherwise `undefined`. */
+function evaluateFromCache({ sender: { entry }, body, from, time }: ReceivedHeartbeat): PinAnswer | undefined {
   const published = publicationText(body);
   if (entry.pinState === 'pinned' && published === entry.pinFingerprint) {
     entry.pinSeenAt = time.nowMs;

@@ -1,6 +1,10 @@
 /**
- * Repairs the damaged rows of one host when an operator lets it rejoin, evicts it or removes it. Nothing in those rows
- * is trusted. The hub never overwrites a damaged row without an operator.
+ * Repairs the damaged database rows of one host when an operator lets it rejoin, evicts it or removes it. A row is
+ * damaged if it fails its integrity check, and nothing in it is trusted. The hub never overwrites such a row without an
+ * operator.
+ *
+ * A row can also be intact but outdated. The trust record, a file outside the database, then shows that the host has
+ * since been locked out.
  */
 import { RollcallError } from '@rollcall/core/errors';
 import { isOutdatedHost } from '@rollcall/core/pins';
@@ -18,7 +22,7 @@ import { issueAllAssignments, withdrawToken } from '../../secrets/assignments/is
 import { listMasterVersions, versionKnownByFleet } from '../../secrets/versions/master-versions.ts';
 import { listTokenNames } from '../../secrets/versions/secrets.ts';
 
-/** The names of the tables. */
+/** The tables in which a host can have a damaged row. */
 type UnreadableRow = 'hosts' | 'host_keys' | 'assignments' | 'join_tokens' | 'host_tokens' | 'auth_policies';
 
 export interface RepairedHost {
@@ -28,7 +32,7 @@ export interface RepairedHost {
   readonly repaired: readonly UnreadableRow[];
 }
 
-/** The tables in which this host has a damaged row. */
+/** Returns the tables in which this host has a damaged row. */
 export async function listUnreadableRows({ vault }: Pick<Hub, 'vault'>, db: Db, id: string): Promise<UnreadableRow[]> {
   const reads: readonly (readonly [UnreadableRow, Promise<unknown>])[] = [
     ['hosts', findHost(db, vault, id)],
@@ -63,7 +67,7 @@ async function readAllRules(db: Db, vault: Vault, id: string): Promise<void> {
   }
 }
 
-/** The host as stored, or an empty one if its row is damaged. */
+/** Returns the stored host, or a blank one if its row is damaged. Throws `host_unknown` if it is missing or removed. */
 async function readHostOrBlank(hub: Basics, tx: Tx, id: string): Promise<HostRecord> {
   const host = await awaitOrUnreadable(findHost(tx, hub.vault, id));
   if (host === 'unreadable') return blankHost(hub, tx, id);
@@ -71,7 +75,10 @@ async function readHostOrBlank(hub: Basics, tx: Tx, id: string): Promise<HostRec
   return host;
 }
 
-/** Replaces or deletes the damaged rows. Returns the host and the names of the repaired tables. */
+/**
+ * Replaces or deletes the damaged rows, and returns the host and the names of the repaired tables. Throws
+ * `host_unknown` if the host is missing or removed.
+ */
 export async function repairRows(hub: Using<'evidence'>, tx: Tx, id: string): Promise<RepairedHost> {
   const stored = await readHostOrBlank(hub, tx, id);
   const wasOutdated = await isOutdated(hub, tx, stored);
@@ -92,8 +99,8 @@ export async function repairRows(hub: Using<'evidence'>, tx: Tx, id: string): Pr
 }
 
 /**
- * Replaces a damaged row with one that only allows rejoining. Its incarnation exceeds all earlier ones, and the host is
- * assumed to know the master key.
+ * Returns a record to replace a damaged row, without storing it. The record only allows rejoining. Its incarnation
+ * exceeds all earlier ones, and the host is assumed to know the master key.
  */
 export async function blankHost(hub: Basics, tx: Tx, id: string): Promise<HostRecord> {
   const now = hub.clock.now();
@@ -112,7 +119,10 @@ export async function blankHost(hub: Basics, tx: Tx, id: string): Promise<HostRe
   };
 }
 
-/** A restore or an attacker can put back an earlier row of a host. Only `host rejoin`, `evict` and `remove` raise it. */
+/**
+ * Returns whether the host's row is older than the trust record allows. A restore or an attacker can put back an
+ * earlier row. Only `host rejoin`, `host evict` and `host remove` bring such a row up to date.
+ */
 export async function isOutdated({ trust }: Pick<Hub, 'trust'>, tx: Tx, host: HostRecord): Promise<boolean> {
   if (!isOutdatedHost(trust.record, host)) return false;
   // Another replica may have just resumed the host.

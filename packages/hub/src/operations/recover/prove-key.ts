@@ -1,4 +1,12 @@
-/** `POST /v1/key-proof`: a host proves its pinned key to recover, or to replace that key. A bearer is never enough. */
+/**
+ * Handles `POST /v1/key-proof`, in which a host proves that it holds its pinned private key by answering a challenge. A
+ * host token is never enough. The request has one of two purposes:
+ * - Recovery: a host whose token is no longer accepted receives the current one.
+ * - Key rotation: the host replaces its pinned key with `nextKey`.
+ *
+ * Each proof includes a counter. An outdated counter shows that the host's disk was copied or restored, and freezes the
+ * key: it can no longer be rotated, and recovery needs an operator's approval.
+ */
 
 import { RollcallError } from '@rollcall/core/errors';
 import { isHostFresh } from '@rollcall/core/liveness';
@@ -36,7 +44,11 @@ interface KeyProofCall {
   readonly checkRateLimit: (host: string) => void;
 }
 
-/** Throws `unauthenticated` unless the caller proves the pinned key of an active host. After that, errors are specific. */
+/**
+ * Performs the recovery or key rotation, and returns the pinned fingerprint and any secrets to deliver. Throws
+ * `unauthenticated` unless the caller proves the pinned key of an active host. After that proof, errors are specific,
+ * such as `host_key_frozen`, `recovery_needs_approval`, `recovery_required` and `host_key_downgrade`.
+ */
 export async function proveKey(hub: Using<'keys' | 'pools' | 'evidence'>, call: KeyProofCall): Promise<KeyProofAnswer> {
   const { body, authorization, from, checkRateLimit } = call;
   const { host, counter, attempt } = body;
@@ -52,7 +64,7 @@ export async function proveKey(hub: Using<'keys' | 'pools' | 'evidence'>, call: 
   const decision = await transact(hub.db, async (tx) => {
     if (wants === 'recovery') await readmit(hub, tx, body, proven.fingerprint, from);
     const acting = await actingHost(hub, tx, host, proven);
-    // A restored database may have a key that the host has replaced since.
+    // Refuse until the restore is accepted. A restored database may contain a key that the host has replaced since.
     if (hub.trust.problem !== null) throw new RollcallError('unavailable', { because: 'trust_frozen' });
     if (next !== undefined && isDowngrade(acting.pin.public, next)) throw new RollcallError('host_key_downgrade');
     if (next !== undefined) await assertNotExpired(hub, tx, acting, authorization);
@@ -69,7 +81,7 @@ export async function proveKey(hub: Using<'keys' | 'pools' | 'evidence'>, call: 
     return decided;
   });
   hub.counts.add(wants === 'recovery' ? 'recoveries' : 'key_rotations', decision.kind);
-  // The trust record must have the new key before the host relies on it.
+  // The trust record must contain the new key before the host relies on it.
   if (next !== undefined) await refresh(hub);
   const entry = await hub.registry.reload(host);
   if (decision.kind !== 'granted') throw new RollcallError(refusals[decision.kind]);
@@ -86,7 +98,10 @@ const refusals = {
   needs_approval: 'recovery_needs_approval',
 } as const;
 
-/** The operator went on without this host, possibly because the leak came from it. */
+/**
+ * Returns whether the host was excluded from a master key rotation after a leak. The operator then continued without
+ * this host, possibly because the leak came from it.
+ */
 async function isExcludedAfterLeak({ vault }: Basics, tx: Tx, acting: ProvenHost): Promise<boolean> {
   const newest = newestVersionOf(acting);
   const missed = (await listRotationsOf(tx, vault, MASTER)).filter(({ to }) => to > newest);
@@ -102,12 +117,13 @@ interface Change extends ProvenHost {
   readonly counter: number;
 }
 
+/** Stores the outcome: a newly frozen key, a granted recovery or rotation, or a request for approval. */
 async function store(change: Change, decision: ProofDecision, next: HostPublicKey | undefined): Promise<void> {
   const { hub, tx, host, pin, from } = change;
   const { history } = decision;
   if (history.isFrozen && !historyOf(pin).isFrozen) {
     await writePin(tx, hub.vault, pin, history);
-    await record(change, 'pin.frozen', 'refused', { expected: history.counter });
+    await auditProof(change, 'pin.frozen', 'refused', { expected: history.counter });
     hub.log.warn('a host sent an outdated counter: its disk was copied or restored; run `rollcall pin show HOST`', {
       host: host.id,
       from,
@@ -123,33 +139,34 @@ async function store(change: Change, decision: ProofDecision, next: HostPublicKe
   const lackedToken = history.waiting?.lacksToken === true;
   // A request without a valid token may be the only evidence of a copied disk, so a request with one never replaces it.
   if (lackedToken && !asked.lacksToken) return;
-  // A waiting host asks every minute. One record is enough.
+  // A waiting host asks every minute, so do not record the same request again.
   if (state !== 'ended' && history.waiting?.because === because && lackedToken === asked.lacksToken) return;
   await writePin(tx, hub.vault, pin, { ...history, waiting: { atMs: hub.clock.now(), from, ...asked } });
   const hostOnline = entry !== undefined && isHostFresh(entry, hub.clock.monotonic());
-  await record(change, 'host.recovery_requested', 'refused', { ...asked, hostOnline });
+  await auditProof(change, 'host.recovery_requested', 'refused', { ...asked, hostOnline });
 }
 
 async function recover(change: Change, history: ProofHistory): Promise<void> {
   const { hub, tx, host, pin } = change;
   const grantedVersion = await readCurrentMasterVersion(tx, hub.vault);
-  // A restored database may have only a version that has ended since. The host must not go back to it.
+  // A restored database may contain only a version that has been retired since. The host must not go back to it.
   if (!hub.secrets.isAccepted(MASTER, grantedVersion))
     throw new RollcallError('unavailable', { because: 'master_ended' });
   await writePin(tx, hub.vault, pin, { ...history, grantedVersion });
   // After a restore, the host may be ahead of the stored revisions. It accepts new ones, which have a later epoch.
   await issueAssignments(hub, tx, MASTER, [host.id], { always: true });
-  await record(change, 'host.recovered', 'done', { version: grantedVersion });
+  await auditProof(change, 'host.recovered', 'done', { version: grantedVersion });
 }
 
-/** The incarnation and the trust source stay, because the same host still has the pinned key. */
+/** Replaces the pinned key. The incarnation and the trust source stay the same, because the same host holds the key. */
 async function rotate(change: Change, history: ProofHistory, next: HostPublicKey): Promise<void> {
   const { hub, tx, host, pin } = change;
   const { fingerprint } = next;
   // The host repeats a request whose response was lost.
   if (fingerprint === pin.fingerprint) return writePin(tx, hub.vault, pin, history);
   for (const key of await findHostKeys(tx, hub.vault, host.id)) {
-    // An attacker with the old key must not undo or preempt an approval, which would also end the incarnation.
+    // An attacker with the old key must not undo or preempt an operator's approval, which would also start a new
+    // incarnation.
     if (key.fingerprint === fingerprint) throw new RollcallError('malformed_key', { what: 'nextKey' });
     if (key.state !== 'approved') await deleteHostKeys(tx, host.id, key.fingerprint);
   }
@@ -158,13 +175,13 @@ async function rotate(change: Change, history: ProofHistory, next: HostPublicKey
     ...history,
     generation: (history.generation ?? 0) + 1,
     isRotationRequested: false,
-    // A copy cannot use the new key. But the evidence of that copy stays until an operator has acted.
+    // A copy of the disk cannot use the new key, but the evidence of that copy stays until an operator has acted.
     waiting: history.isRotationRequested ? null : history.waiting,
   });
-  await record(change, 'pin.rotated', 'done', { fingerprint, replaces: pin.fingerprint });
+  await auditProof(change, 'pin.rotated', 'done', { fingerprint, replaces: pin.fingerprint });
 }
 
-async function record(
+async function auditProof(
   { hub, tx, host, from, counter }: Change,
   action: string,
   outcome: AuditEntry['outcome'],

@@ -1,4 +1,8 @@
-/** The routes for proofs of the pinned key: operators allow or request them, and hosts answer challenges. */
+/**
+ * The HTTP routes for proofs of a host's pinned key, and their rate limits. A host requests a challenge that only the
+ * holder of that key can answer. It sends the answer to obtain a certificate, to recover its credentials, or to replace
+ * the key. Operators can approve a recovery, or ask a host to replace its key.
+ */
 import type { Socket } from 'node:net';
 import { isRollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
@@ -16,6 +20,7 @@ import { challengeAnyHost } from '../turnover/return-host.ts';
 import { approveRecovery, requestKeyRotation } from './decide-recovery.ts';
 import { proveKey } from './prove-key.ts';
 
+/** Registers the operator routes that approve a recovery and request a key rotation. */
 export function registerRecoveryRoutes(on: OperatorRegister, hub: Caches): void {
   on(routes.approveRecovery, async ({ host, actor }) => approveRecovery(hub, host, actor));
   on(routes.requestKeyRotation, async ({ host, body, actor }) =>
@@ -23,17 +28,24 @@ export function registerRecoveryRoutes(on: OperatorRegister, hub: Caches): void 
   );
 }
 
-/** The rate of correct proofs for one host. It bounds the audit records, and a waiting agent stays below it. */
+/**
+ * The rate limit for correct proofs from one host. It bounds the number of audit records. An agent that is waiting for
+ * approval stays below it.
+ */
 const KEY_PROOF_EVERY_MS = 20_000;
 const KEY_PROOFS_BURST = 20;
 
-/** A group of renewals shares a transaction. The wait is short, so that a slow KMS call does not hold up the next group. */
+/**
+ * Certificate renewals are processed in groups that share a transaction. The wait for a group is short, so that a slow
+ * KMS call does not delay the next group.
+ */
 const CERTIFICATES_PER_GROUP = 32;
 const GROUP_WAIT_MS = 20;
 
 /**
- * A caller is anonymous until it answers a challenge, so challenges have a generous rate limit. Wrong answers count
- * against the claimed host and the network. Correct answers count only against the verified host.
+ * Registers the routes with which hosts request challenges and answer them. A caller is anonymous until it answers a
+ * challenge, so challenges have a generous rate limit. Wrong answers count against the claimed host and the network.
+ * Correct answers count only against the verified host.
  */
 export function registerChallenges(app: FastifyInstance, hub: Using<'keys' | 'replicas' | 'pools' | 'evidence'>): void {
   const afterReads = createAfterReads();
@@ -43,7 +55,7 @@ export function registerChallenges(app: FastifyInstance, hub: Using<'keys' | 're
     routes.challenge,
     async ({ body, request }) => {
       await limitChallenges(request.raw.socket, request.ip, body.host);
-      // Requests that arrived together then share a query.
+      // Wait for other requests that have already arrived, so that they share one query.
       await afterReads();
       return challengeAnyHost(hub, body, request.ip);
     },
@@ -77,6 +89,7 @@ export function registerChallenges(app: FastifyInstance, hub: Using<'keys' | 're
   );
 }
 
+/** Returns a per-host rate limit for verified requests, which throws `too_many_requests`. */
 function limitProven({ clock }: Basics, everyMs: number, burst: number): (host: string) => void {
   const limit = createRateLimit({ perSecond: 1_000 / everyMs, burst }, limits.rateLimitedKeys);
   return (host) => {
@@ -103,7 +116,10 @@ function createChallengeLimit(hub: CertificateHub): (socket: Socket, from: strin
   };
 }
 
-/** Ignores the expiry, because a host that was off needs a challenge before it can do anything else. */
+/**
+ * Returns whether the connection presents a client certificate of this active host. Ignores the certificate's expiry,
+ * because a host that was switched off needs a challenge before it can do anything else.
+ */
 async function hasOwnCertificate(hub: CertificateHub, socket: Socket, host: string): Promise<boolean> {
   const certificate = await presentedCertificate(hub, socket, host);
   if (certificate === 'unreadable' || certificate?.host !== host) return false;

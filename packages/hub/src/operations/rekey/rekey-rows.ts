@@ -1,4 +1,8 @@
-/** Moves rows and trust records from one key-encryption key to another. Each is verified under the old key first. */
+/**
+ * Converts database rows and trust records from one key-encryption key to another, for `hub rotate-kek`. That key
+ * encrypts the secrets in the database and authenticates rows with a MAC. Everything is verified under the old key
+ * first, so that a forged row does not gain a valid MAC.
+ */
 
 import { encodeBase64url, utf8 } from '@rollcall/core/bytes';
 import { decodeTrustRecord, encodeTrustRecord } from '../../continuity/trust-record/trust-record-file.ts';
@@ -25,7 +29,10 @@ type SealedTables = {
   } & { readonly [Column in Extract<ColumnOf<Table>, `${string}ciphertext`>]: (row: Schema[Table]) => Place };
 };
 
-/** The primary key of each table, and the place of each encrypted column. */
+/**
+ * The primary key of each table. For each encrypted column, a function returns the value's location (`Place`), to which
+ * its ciphertext is bound.
+ */
 export const sealedTables: SealedTables = {
   assignments: { key: ['host', 'secret'] },
   auth_policies: { key: ['scope', 'auth_method'] },
@@ -61,7 +68,10 @@ export const sealedTables: SealedTables = {
   sessions: { key: ['digest'] },
 };
 
-/** Returns the number of rows. Throws `store_unreadable` for the first row that the old key does not verify. */
+/**
+ * Converts all tables that have MACs, and returns the number of rows. Throws `store_unreadable` for the first row that
+ * the old key does not verify.
+ */
 export async function rekeyTables(tx: Tx, keys: KeyChange): Promise<number> {
   const changes = await tx.selectFrom('changes').selectAll().execute();
   let count = 0;
@@ -73,13 +83,17 @@ export async function rekeyTables(tx: Tx, keys: KeyChange): Promise<number> {
     await upsertRows(tx, table, columns, rows as never);
     count += rows.length;
   }
-  // Triggers have numbered the updates. Higher numbers would hide that a database is older than a trust record.
+  // Triggers have given the updates new change numbers, so put the original numbers back. Higher numbers would hide
+  // that a database is older than a trust record.
   await tx.deleteFrom('changes').execute();
   for (const rows of inBatches(changes)) await insertPage(tx, { table: 'changes', rows });
   return count;
 }
 
-/** Throws `store_unreadable`. Returns a row that has no MAC by design unchanged. */
+/**
+ * Returns the row with its MAC and ciphertexts under the new key. A row that has no MAC by design is returned
+ * unchanged. Throws `store_unreadable` if the old key does not verify the row.
+ */
 export function rekeyRow(keys: KeyChange, table: string, stored: Row): Row {
   // Version 0.1.0 wrote liveness without a MAC. Such a row must not gain one.
   if (!Object.hasOwn(sealedTables, table) || (table === 'liveness' && stored['mac'] === null)) return stored;
@@ -99,7 +113,7 @@ function rekeyMeta(keys: KeyChange, { key, value }: Omit<MetaTable, 'mac'>): str
   return key === 'shared_trust_record' ? Buffer.from(rekeyTrustRecord(keys, utf8(value))).toString() : value;
 }
 
-/** Throws `store_unreadable` or `malformed_json`. */
+/** Returns the encoded trust record under the new key. Throws `store_unreadable` or `malformed_json`. */
 export function rekeyTrustRecord(keys: KeyChange, bytes: Uint8Array): Uint8Array {
   const record = decodeTrustRecord(keys.from, bytes);
   if (record.hubKeys === undefined) return encodeTrustRecord(keys.to, record);

@@ -1,6 +1,11 @@
 /**
- * `hub rotate-kek`: writes the new key, then moves the database, the trust record and the checkpoint to it. Each step is
- * atomic and skips what already has the new key. So repeating the command completes it, also on another replica.
+ * Implements `hub rotate-kek`, which replaces the key-encryption key (KEK), the key that encrypts the secrets in the
+ * hub's database. All replicas must be stopped. The command writes the new key file, and converts three things to the
+ * new key: the database, the trust record (a file that records evictions and other trust changes), and the checkpoint
+ * (the hub's automatic copy of the database).
+ *
+ * Each step is atomic and skips what already uses the new key. Repeating the command therefore completes it, also on
+ * another replica.
  */
 
 import { equalBytes } from '@rollcall/core/bytes';
@@ -27,9 +32,9 @@ import { rekeyRow, rekeyTables, rekeyTrustRecord } from './rekey-rows.ts';
 export interface KekRotationResult {
   readonly kekFile: string;
   readonly newKekFile: string;
-  /** The file existed, so the command did not create the key. */
+  /** Whether the new key file already existed, so that the command did not create the key. */
   readonly usedExistingKey: boolean;
-  /** `null`: the database already had the new key. */
+  /** The number of converted rows, or `null` if the database already used the new key. */
   readonly rows: number | null;
   /** Earlier copies of the database in the data directory. The command does not change them. */
   readonly oldCopies: readonly string[];
@@ -41,7 +46,13 @@ export interface KekRotationResult {
 
 const ACTION = 'hub.kek_rotated';
 
-/** `confirmExisting` runs before the database moves to a key that this run did not create. It throws to refuse. */
+/**
+ * Converts the hub's data to the key in `newKekFile`, and creates that file if it does not exist. Throws
+ * `kek_rotation_refused`, `key_in_git_work_tree`, `hub_missing`, or `database_in_use` if a replica is running.
+ *
+ * `confirmExisting` is called before the database is converted to a key that this run did not create, or with the file
+ * name before an existing recovery key is used. It throws to refuse.
+ */
 export async function rotateKek(
   storage: HubStorage,
   newKekFile: string,
@@ -60,7 +71,7 @@ export async function rotateKek(
     const keys = { from: storage.vault, to: createVault(next.kek, random) };
     assertNewKey(storage, keys, newKekFile);
     const record = await prepareTrustRecord(keys, paths.trustRecord);
-    // Anyone who had the old key can plant a valid new one.
+    // Ask first, because anyone who had the old key can plant a valid new key file.
     if (!isNew && (await findKekFingerprint(db)) !== keys.to.fingerprint) await confirmExisting?.();
     const { recoveryKeyFile } = options;
     if (isNew && recoveryKeyFile !== undefined && !next.writeRecoveryKey) await confirmExisting?.(recoveryKeyFile);
@@ -103,18 +114,19 @@ async function createNext(storage: HubStorage, newKekFile: string, options: KmsO
     if (kms === NO_KMS) throw refused('only a key in a KMS has a recovery key', 'Add --kms URI.');
     const hint = 'Pass --recovery-key-file with a path of its own, outside the data directory.';
     if (recoveryKeyFile === newKekFile) throw refused('both keys would be in the same file', hint);
-    assertSafePlace(storage, recoveryKeyFile, hint);
+    assertSafeLocation(storage, recoveryKeyFile, hint);
   }
   return prepareKeyFile(createNextKek(kek, random), options, random, wrapped);
 }
 
+/** Reads an existing new key file. Throws `kek_rotation_refused` if it does not match `--kms`. */
 async function readNext(file: string, { kms }: KmsOptions): Promise<KeyFile> {
   const next = await readKeyFile(file);
   if (kms === undefined || kms === (next.wrapped?.kms ?? NO_KMS)) return next;
   throw refused('the existing key file does not match --kms', 'Pass --new-kek-file with a path that does not exist.');
 }
 
-function assertSafePlace({ paths }: HubStorage, file: string, hint: string): void {
+function assertSafeLocation({ paths }: HubStorage, file: string, hint: string): void {
   const repository = findGitWorkTree(file);
   if (repository !== undefined) throw new RollcallError('key_in_git_work_tree', { file, repository, hint });
   if (file.startsWith(`${paths.dir}/`)) throw refused('the new key would be in the data directory', hint);
@@ -122,7 +134,7 @@ function assertSafePlace({ paths }: HubStorage, file: string, hint: string): voi
 
 function assertNewKey(storage: HubStorage, { from, to }: KeyChange, file: string): void {
   const hint = 'Pass --new-kek-file with a path that does not exist, outside the data directory.';
-  assertSafePlace(storage, file, hint);
+  assertSafeLocation(storage, file, hint);
   if (from.fingerprint === to.fingerprint) throw refused('both files contain the same key', hint);
   const sample = new Uint8Array();
   if (!equalBytes(from.digest(sample), to.digest(sample)))
@@ -152,7 +164,10 @@ async function rotateDatabase(
   return rows;
 }
 
-/** A replica deletes its row when it stops. The row of a crashed replica looks like that of a paused one. */
+/**
+ * Throws `database_in_use` if any replica has a row. A replica deletes its row when it stops. The row of a crashed
+ * replica counts too, because it looks like that of a paused one.
+ */
 async function assertNoReplica(tx: Tx, database: string): Promise<void> {
   const rows = await tx.selectFrom('replicas').select('name').orderBy('name').execute();
   if (rows.length === 0) return;
@@ -161,7 +176,10 @@ async function assertNoReplica(tx: Tx, database: string): Promise<void> {
   throw new RollcallError('database_in_use', { database, replicas: rows.map(({ name }) => name).join(', '), hint });
 }
 
-/** Returns the record under the new key, or `undefined` if the file already has that key. */
+/**
+ * Returns the trust record under the new key, or `undefined` if the file already uses that key. Throws
+ * `kek_rotation_refused` if the file is missing or neither key verifies it.
+ */
 async function prepareTrustRecord(keys: KeyChange, file: string): Promise<Uint8Array | undefined> {
   const bytes = await createTrustStorage(file).read();
   if (bytes !== undefined && decodeIfValid(keys.to, bytes)) return undefined;
@@ -172,7 +190,10 @@ async function prepareTrustRecord(keys: KeyChange, file: string): Promise<Uint8A
   );
 }
 
-/** Converts the file instead of writing a new one, because it may be newer than a restored database. */
+/**
+ * Converts the checkpoint to the new key, or deletes it if it is damaged. The file is converted instead of being
+ * written anew, because it may be newer than a restored database.
+ */
 async function rekeyCheckpoint({ paths, random }: HubStorage, keys: KeyChange, keyFile: KeyFile): Promise<void> {
   const file = paths.checkpoint;
   try {
@@ -188,7 +209,8 @@ async function rekeyCheckpoint({ paths, random }: HubStorage, keys: KeyChange, k
     if (isRollcallError(error, 'kek_wrong')) return;
     if (!isRollcallError(error, 'backup_corrupt') && !isRollcallError(error, 'store_unreadable'))
       throw asWriteError(file, error);
-    // The old key still opens parts of a damaged checkpoint. The hub writes a new one when it starts.
+    // Delete a damaged checkpoint, because the old key still decrypts parts of it. The hub writes a new one when it
+    // starts.
     removeFile(file);
   }
 }

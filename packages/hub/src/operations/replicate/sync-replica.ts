@@ -1,4 +1,8 @@
-/** Keeps this replica in step with the others, and tells them what it has loaded. */
+/**
+ * Keeps this replica in step with the other hub processes that share its database. It loads their changes to the time,
+ * keys and secrets, and publishes what it has loaded (its "holdings"). A rotation advances only when every replica has
+ * loaded its current phase.
+ */
 import { hash } from 'node:crypto';
 import { limits } from '@rollcall/core/limits';
 import { findLacks, type Holdings, holdingOf, type Rotation } from '@rollcall/core/rotation';
@@ -19,7 +23,10 @@ import { rotatorOf } from '../rotate/rotator-of.ts';
 
 type Deps = Using<'keys' | 'replicas'>;
 
-/** Call once at startup. Writing transactions then use the stored time, epoch, keys, authorities and audit tree. */
+/**
+ * Makes each writing transaction first load the audit tree and, if other replicas exist, the stored time, epoch, keys
+ * and certificate authorities. Call it once at startup.
+ */
 export function followReplicas(hub: Deps): void {
   hub.clock.onFollow((epoch, hasJumped) => {
     hub.epoch = Math.max(hub.epoch, epoch);
@@ -35,21 +42,30 @@ export function followReplicas(hub: Deps): void {
   });
 }
 
-/** Calls `syncReplica` only when needed, because each statement costs both the hub and PostgreSQL a wake-up. */
+/**
+ * The periodic job that synchronizes this replica. It calls `syncReplica` only when needed, because each SQL statement
+ * costs both the hub and PostgreSQL a wake-up.
+ */
 export class ReplicaJob {
   readonly #hub: Using<'releases' | 'evidence' | 'keys' | 'replicas'>;
   #syncedMark = '';
   #running: readonly Rotation[] = [];
   #busyUntilMs = Number.NEGATIVE_INFINITY;
-  /** The last round found other replicas, no recent change of trust, and only rotations that observe without a deadline. */
+  /**
+   * Whether the last round found other replicas and no recent trust change, and every running rotation was in the
+   * observe phase without a deadline.
+   */
   isQuiet = false;
-  /** Like `isQuiet`, without any running rotation. */
+  /** Whether `isQuiet` is true and no rotation is running. */
   isIdle = false;
 
   constructor(hub: Using<'releases' | 'evidence' | 'keys' | 'replicas'>) {
     this.#hub = hub;
   }
 
+  /**
+   * Runs one round. While `isQuiet`, it only publishes this replica's report, and otherwise it synchronizes in full.
+   */
   async run(): Promise<void> {
     const hub = this.#hub;
     // A replica that is alone loads no rotations, so a new replica counts as a change.
@@ -68,13 +84,16 @@ export class ReplicaJob {
   }
 }
 
-/** Returns the running rotations that this replica has loaded for its report. */
+/**
+ * Loads the other replicas' changes, publishes this replica's report, and saves the trust record. Returns the running
+ * rotations that it loaded. A replica that is alone only reloads its keys, and returns an empty list.
+ */
 export async function syncReplica(hub: Using<'evidence' | 'keys' | 'replicas'>): Promise<readonly Rotation[]> {
   if (hub.replicas.others().length === 0) {
     // A replica may have changed the keys just before it stopped.
     await reloadKeys(hub, hub.db);
     await recordHubKeys(hub, hub.keys.get());
-    // No other replica needs a report. The renewal notices a new replica.
+    // No other replica needs a full report. Publishing renews this replica's row, and notices a new replica.
     await hub.replicas.publish({ holds: {}, settings: { ...hub.settings }, recordedUntilMs: 0 });
     if (hub.replicas.others().length === 0) return [];
   }
@@ -85,6 +104,7 @@ export async function syncReplica(hub: Using<'evidence' | 'keys' | 'replicas'>):
   return running;
 }
 
+/** Publishes what this replica has loaded, and up to when it has stored its evidence of token use. */
 async function report(hub: Using<'evidence' | 'keys' | 'replicas'>, running: readonly Rotation[]): Promise<void> {
   const applied = running.filter((rotation) => rotatorOf(rotation.secret).hasPassedOwnProbe?.(hub, rotation) ?? true);
   const holds = holdingsOf(hub, applied);
@@ -92,7 +112,10 @@ async function report(hub: Using<'evidence' | 'keys' | 'replicas'>, running: rea
   await hub.replicas.publish({ holds, settings: { ...hub.settings }, recordedUntilMs });
 }
 
-/** This replica comes first. Without the database, it reports itself and what it last knew about the others. */
+/**
+ * Returns the state of each replica, with this one first. If the database is unavailable, or `isDatabaseSilent` says
+ * so, it reports itself and what it last knew about the others.
+ */
 export async function listReplicas(hub: Deps, isDatabaseSilent = false): Promise<ReplicaRow[]> {
   const { replicas } = hub;
   const running = isDatabaseSilent ? undefined : await load(hub).catch(() => undefined);
@@ -105,7 +128,10 @@ export async function listReplicas(hub: Deps, isDatabaseSilent = false): Promise
   });
 }
 
-/** Reads the rotations first, so that the caches are at least as new as the phases that this replica reports. */
+/**
+ * Updates the caches, and returns the running rotations. Reads the rotations first, so that the caches are at least as
+ * new as the phases that this replica reports.
+ */
 async function load(hub: Deps): Promise<Rotation[]> {
   const running = await readSnapshot(hub.db, async (tx) => {
     await hub.replicas.read(tx);
@@ -130,13 +156,15 @@ function holdingsOf(hub: Using<'keys'>, rotations: readonly Rotation[]): Holding
   return Object.assign(loaded, ...rotations.map(holdingOf)) as Holdings;
 }
 
-/** A corrupt row must not stop all writes. The replica keeps the keys that it has. */
+/**
+ * Reloads the hub keys and authorities. If a row is corrupt, the replica keeps what it has, so that writes continue.
+ */
 async function reloadKeys({ vault, keys, authorities }: Using<'keys'>, db: Db): Promise<void> {
   await awaitOrUnreadable(reloadHubKeys(db, vault, keys));
   await awaitOrUnreadable(authorities.reload(db));
 }
 
-/** Reads the instructions for hosts that another replica may have changed: the rollout, restart turns and scans. */
+/** Reloads the instructions for hosts that another replica may have changed: the rollout, restart slots and scans. */
 export async function reloadInstructions(hub: Using<'releases' | 'evidence'>): Promise<void> {
   await hub.releases.reload();
   await hub.restartTurns.reload();

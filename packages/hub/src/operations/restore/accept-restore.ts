@@ -1,6 +1,9 @@
 /**
- * `hub accept-restore`: an operator confirms that the hub continues with a database that may be an older copy. Hosts
- * that were banned since the copy was made stay locked out.
+ * Implements `hub accept-restore`, with which an operator confirms that the hub may continue with a database that may
+ * be an older copy. The hub compares the database with its trust record, a file that records evictions and other trust
+ * changes, and repeats the changes that the database has lost. Hosts that were banned since the copy was made therefore
+ * stay locked out. The hub then starts a new epoch, a number that makes hosts accept its assignments as newer than any
+ * that they have.
  */
 
 import { type RestoreAnswer, routes } from '@rollcall/protocol';
@@ -29,6 +32,7 @@ import { repeatLockouts } from './repeat-lockouts.ts';
 
 type Deps = Using<'releases' | 'evidence' | 'keys' | 'replicas'>;
 
+/** Registers the operator routes for accepting a restore, and for adopting tokens from hosts after it. */
 export function registerRestoreRoutes(on: OperatorRegister, hub: Deps): void {
   on(routes.restore, async () => showRestore(hub));
   on(routes.acceptRestore, async ({ actor }) => acceptRestore(hub, actor), { isOpenDuringRestore: true });
@@ -46,10 +50,13 @@ export async function showRestore(hub: Using<'evidence' | 'replicas'>): Promise<
   return { ...(await planRepairs(hub)).answer, ...(await describeLoss(hub)) };
 }
 
-/** Safe to retry: the hub keeps waiting for confirmation until this succeeds. */
+/**
+ * Repeats the lost trust changes, revokes temporary access, starts a new epoch, and lets the hub continue. Returns what
+ * was found and repaired. It is safe to retry, because the hub keeps waiting for confirmation until this succeeds.
+ */
 export async function acceptRestore(hub: Deps, actor: Actor): Promise<RestoreAnswer> {
   await hub.trust.save();
-  // The steps below may miss the revocations of a report that arrives later, so only these reports are accepted.
+  // Accept only the replica reports that are merged by now. The steps below may miss the revocations in a later report.
   const { mergedReports } = hub.trust;
   const { answer, plan } = await planRepairs(hub);
   const { problem, recorded, found } = answer;
@@ -73,7 +80,8 @@ export async function acceptRestore(hub: Deps, actor: Actor): Promise<RestoreAns
     await awaitLostHosts(hub, tx);
     await skipLostIncarnations(tx, hub.vault, hub.clock);
     await recordLostCertificates(hub, tx);
-    // SPIFFE clients may have seen a later sequence number of the trust bundle. The hub's own time is that of the backup.
+    // SPIFFE clients may have seen a later sequence number of the trust bundle, so raise it. Use the wall clock,
+    // because the hub's own time is still that of the backup.
     await writeAuthority(tx, hub.vault, issuingOf(await listAuthorities(tx, hub.vault)), hub.clock.wallTime().nowMs);
     await auditChange(hub, tx, actor, 'hub.restore_accepted', 'hub', details);
   });
@@ -94,7 +102,7 @@ export async function acceptRestore(hub: Deps, actor: Actor): Promise<RestoreAns
   return { ...answer, ...loss, endings: await listEndings(hub) };
 }
 
-/** For `hub accept-restore`: the period that the database lacks, and what hosts have shown of it so far. */
+/** Returns the period that the database lacks, and what hosts have reported about that period so far. */
 async function describeLoss(hub: Using<'evidence'>): Promise<Pick<RestoreAnswer, 'period' | 'shown'>> {
   await hub.revocations.update();
   const { lockouts = [], certificates = [], issuers = [], revokedAgain = [] } = hub.revocations.recovery() ?? {};
@@ -117,7 +125,7 @@ async function describeLoss(hub: Using<'evidence'>): Promise<Pick<RestoreAnswer,
   return { ...(await findPeriod(hub)), shown };
 }
 
-/** Only `hub restore` records one. A failover or a copied file does not. */
+/** Returns the lost period if `hub restore` recorded one. A failover or a copied database file records none. */
 async function findPeriod({ db }: Basics): Promise<Pick<RestoreAnswer, 'period'>> {
   const last = await db
     .selectFrom('audit')

@@ -1,7 +1,8 @@
 /**
- * Handles jumps in the hub's time. The time jumps at startup, when a wrong wall clock is corrected, and when an operator
- * (`hub accept-time`) or enough hosts confirm the wall clock. Deadlines move in the same transaction, so that the jump
- * does not lock out any host.
+ * Handles jumps in the hub's time. The hub keeps its own time, and does not follow a jump of the wall clock until that
+ * is confirmed. Its time jumps at startup, when a wrong wall clock is corrected, and when an operator
+ * (`hub accept-time`) or enough hosts confirm the wall clock. Rotation deadlines are moved as part of the jump, so that
+ * it does not lock out hosts that had no time to switch.
  */
 
 import { versionRulesOf } from '@rollcall/core/internal/secret-kinds';
@@ -37,10 +38,15 @@ import { NAMED_ROTATIONS } from '../rotate/rotator-of.ts';
 
 type Change = Pick<TimeChange, 'beforeMs' | 'afterMs'>;
 
+/** Registers the operator route for `hub accept-time`. */
 export function registerClockRoutes(on: OperatorRegister, hub: Caches): void {
   on(routes.acceptTime, async ({ actor }) => acceptTime(hub, actor));
 }
 
+/**
+ * Sets the hub's time to the wall clock. Returns the times before and after, the master key version that the hub
+ * rejects afterwards (if any), and the hosts that lost temporary access because the time was set back.
+ */
 export async function acceptTime(hub: Caches, actor: Actor): Promise<AcceptTimeAnswer> {
   await followTime(hub);
   return hub.clock.adjust(async () => {
@@ -59,14 +65,16 @@ export async function followTime({ clock, db, secrets }: Caches): Promise<void> 
 }
 
 /**
- * What differs between the two directions of a jump. Comparing deadlines with a later time than they were set for would
- * lock out hosts. So the hub loads the moved deadlines before a forward jump, and after a backward one.
+ * What differs between a forward and a backward jump. Comparing deadlines with a later time than they were set for
+ * would lock out hosts. The hub therefore loads the moved deadlines before a forward jump, and after a backward one.
  */
 interface Direction {
+  /** By how much the jump increases the epoch, the number that agents compare before they compare times. */
   readonly newEpochs: number;
   /** Runs in the transaction that moves the deadlines. Returns the hosts that lose temporary access. */
   store?(hub: Caches, tx: Tx, change: Change, accepted: HubTime): Promise<string[]>;
   afterCommit?(hub: Caches): Promise<unknown>;
+  /** Runs directly before the hub switches to the new time. */
   beforeSwitch?(hub: Caches): void;
 }
 
@@ -74,7 +82,8 @@ const directions: Record<'forward' | 'back', Direction> = {
   // The new time is saved only after it takes effect. Until then, other code could overwrite it with the old time.
   forward: { newEpochs: 0, afterCommit: ({ secrets }) => secrets.catchUp() },
   back: {
-    // Within an epoch, agents accept only increasing times. They would reject every statement until the wrong time.
+    // Within an epoch, agents accept only increasing times. Without a new epoch, they would reject every signed
+    // statement until the wrong time is reached again.
     newEpochs: 1,
     async store(hub, tx, change, accepted) {
       await rewindRotations(hub, tx, accepted.nowMs);
@@ -88,7 +97,10 @@ const directions: Record<'forward' | 'back', Direction> = {
   },
 };
 
-/** Returns `undefined` if the time has not changed, and the caller must try again. */
+/**
+ * Makes one attempt at the jump. Returns `undefined` if a deadline passed meanwhile. The time is then unchanged, and
+ * the caller must try again.
+ */
 async function jumpToWallTime(hub: Caches, actor: Actor): Promise<AcceptTimeAnswer | undefined> {
   const beforeMs = hub.clock.now();
   const accepted = hub.clock.wallTime();
@@ -122,7 +134,10 @@ async function jumpToWallTime(hub: Caches, actor: Actor): Promise<AcceptTimeAnsw
   return { before: toTime(beforeMs), after: toTime(accepted.nowMs), ...closed };
 }
 
-/** Accepts a wall clock that is ahead, if that needs no operator. Returns whether the time has changed. */
+/**
+ * Accepts a wall clock that is ahead, if it is ahead only slightly or enough hosts agree with it. Returns whether the
+ * hub's time has changed.
+ */
 export async function acceptConfirmedTime(hub: Caches): Promise<boolean> {
   if (!isConfirmed(hub)) return false;
   await followTime(hub);
@@ -194,7 +209,10 @@ async function moveDeadlines(hub: Basics, tx: Tx, rotations: readonly Rotation[]
   return { masterVersion, deadlines };
 }
 
-/** A phase that started in the future would wait until then, and running hosts would count as asleep. */
+/**
+ * Moves the start times of running rotations back to `nowMs` if they are later. A phase that started in the future
+ * would wait until then, and running hosts would count as asleep.
+ */
 async function rewindRotations(hub: Basics, tx: Tx, nowMs: number): Promise<void> {
   for (const rotation of await listReadable(hub, tx)) {
     if (!isRunning(rotation) || rotation.phaseStartedAtMs <= nowMs) continue;
@@ -204,8 +222,9 @@ async function rewindRotations(hub: Basics, tx: Tx, nowMs: number): Promise<void
 }
 
 /**
- * An enabled version keeps its remaining time, because ending it would lock out its callers. The trust record adopts
- * the earlier expiry. Skips corrupt rows, which must not block a clock correction.
+ * Moves the expiry of each re-enabled version back with the time, so that the version keeps its remaining time.
+ * Disabling it instead would lock out its callers. The trust record adopts the earlier expiry. Skips corrupt rows,
+ * which must not block a clock correction.
  */
 async function rewindEnabledVersions({ vault }: Basics, tx: Tx, { beforeMs, afterMs }: Change): Promise<void> {
   for (const name of await listSecretNames(tx)) {
@@ -244,8 +263,8 @@ async function listWithDeadline(hub: Caches, tx: Tx): Promise<readonly Rotation[
 }
 
 /**
- * The newest rotation of each secret. Skips corrupt rows: the hub already rejects their old version, and they must not
- * block a clock correction.
+ * Returns the newest rotation of each secret. Skips corrupt rows: the hub already rejects their old version, and they
+ * must not block a clock correction.
  */
 async function listReadable({ vault }: Basics, tx: Tx): Promise<readonly Rotation[]> {
   const names = [...(await listSecretNames(tx)), ...NAMED_ROTATIONS];

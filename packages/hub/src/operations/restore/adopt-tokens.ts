@@ -1,4 +1,9 @@
-/** `secret adopt`: after a restore, the hub takes over the versions of a shared token that hosts use now. */
+/**
+ * Implements `secret adopt`. After a restore from a backup, hosts may use newer versions of a shared token than the hub
+ * knows. To adopt is to take these versions over, either from what hosts send back to the hub or from one host's
+ * `tokens.json`. A majority of the hosts must confirm each version, so that one compromised host cannot plant a token.
+ * The rules are in core's `decideAdoption`.
+ */
 
 import { decodeUtf8, encodeHex, equalBytes, utf8 } from '@rollcall/core/bytes';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
@@ -50,9 +55,14 @@ import { showSecret } from '../manage-secrets/show-secret.ts';
 import { readLostTokens } from './collect-lost-tokens.ts';
 import { resumeKeyRotation } from './resume-key-rotation.ts';
 
+/** The tokens that hosts have sent back to the hub, by host. */
 type Returned = ReadonlyMap<string, HostTokens>;
 
-/** Adopts the first of the hosts' replies that passes the same checks as a file. */
+/**
+ * Adopts the best-ranked set of tokens from the hosts' replies that passes the checks of `adopt`. `send` limits the
+ * choice to sets in which callers send that version. If none passes, throws the first refusal, or `no_host_ahead` if
+ * there was no candidate.
+ */
 export async function adoptFromHosts(
   hub: Using<'evidence' | 'keys'>,
   secret: string,
@@ -74,7 +84,10 @@ export async function adoptFromHosts(
   return throwWithEnding(hub, secret, refusal ?? new RollcallError('no_host_ahead'));
 }
 
-/** Adopts the `tokens.json` of a host. Without the hub key, only the digests of token files confirm it. */
+/**
+ * Adopts the tokens from a host's `tokens.json`, with the checks of `adopt`. Without `hub.hubKey`, the hosts' replies
+ * cannot be read, so only the digests that hosts report for their token files count as confirmation.
+ */
 export async function adoptTokens(
   hub: Using<'evidence'> & Partial<Pick<Hub, 'hubKey'>>,
   secret: string,
@@ -85,7 +98,14 @@ export async function adoptTokens(
   return adopt(hub, secret, body, hubKey ? await readLostTokens({ ...hub, hubKey }, secret) : new Map(), actor);
 }
 
-/** The version that the host sends becomes current. If the host accepts a second one, that is enabled for a while, unless it is a key. */
+/**
+ * Stores the offered versions, and returns the secret's description and the hosts that confirm each version. The
+ * version that the host sends becomes current. A second accepted version is enabled for a while. For a key that
+ * programs read as a list, the rotation between the two versions is resumed instead.
+ *
+ * With `dryRun`, only runs the checks. Throws the errors of `decideAdoption`, such as `tokens_unconfirmed`, and refuses
+ * while hosts have not reported since the restore.
+ */
 async function adopt(
   hub: Using<'evidence'>,
   secret: string,
@@ -94,7 +114,7 @@ async function adopt(
   actor: Actor,
 ): Promise<AdoptTokensAnswer> {
   const { send } = body;
-  // Hosts that are ahead keep accepting an expired version. Adopting only the other one takes it from them.
+  // Drop an expired second version. Hosts that are ahead keep accepting it, and adopting only the other one removes it.
   const isExpired = ({ digest }: VersionRecord) => (hub.trust.expiryOf(digest) ?? Number.NaN) <= hub.clock.now();
   const offered = readOffered(hub, secret, body).filter((one) => one.version === send || !isExpired(one));
   const second = offered.find(({ version }) => version !== send);
@@ -104,7 +124,7 @@ async function adopt(
     const rotations = await listRotationsOf(tx, hub.vault, secret);
     const compared = offered.map((version) => ({
       version: version.version,
-      stored: compare(hub, version, before, send),
+      stored: classifyOffered(hub, version, before, send),
     }));
     // Only an import can create a weak version, and a secret has no import after its first version.
     for (const { version, token } of body.accept) {
@@ -116,10 +136,11 @@ async function adopt(
     const holders = await listHolders(hub, secret, offered, returned);
     const decided = decideAdoption({ send, offered: compared, highest, holders, rotations });
     assertSameFields(before, body);
-    // A silent host may send another token.
+    // A host that has not reported yet may send a different token.
     assertNoRestoreGap({ unreported, ahead: [] }, {});
     if (body.dryRun === true) return decided;
-    // First, because a rotation that waits for its value would take a reserved number for its new version.
+    // Finish the old rotation first. If it is waiting for its value, it would take a reserved number for its new
+    // version.
     const running = rotations.find(isRunning);
     const resumed = findKeyRotation(hub, send, second);
     if (running !== undefined && running.to !== resumed?.to)
@@ -141,7 +162,8 @@ async function adopt(
       outcome: 'done',
       details: { version: send, enabled: resumed ? null : (second?.version ?? null) },
     });
-    // A host stays ahead until it gets a new revision, even if its versions do not change.
+    // Reissue all assignments. A host counts as ahead until it receives a new revision, even if its versions do not
+    // change.
     await propagate(hub, tx, secret, { always: true, switches });
     return decided;
   }).catch((error: unknown) => throwWithEnding(hub, secret, withHintForKey(hub, secret, error)));
@@ -149,7 +171,10 @@ async function adopt(
   return { ...(await showSecret(hub, hub.db, secret)), confirmations };
 }
 
-/** The usual last resort is `--overwrite`, which the hub refuses for a key that data may need. */
+/**
+ * Replaces the hint of `tokens_unconfirmed` for a key that stored data may need. The usual last resort is
+ * `--overwrite`, which the hub refuses for such a key.
+ */
 function withHintForKey(hub: Using<'evidence'>, secret: string, error: unknown): unknown {
   if (!isRollcallError(error, 'tokens_unconfirmed') || mayLoseKey(dataNeedOf(hub, secret), { by: 'overwrite' }))
     return error;
@@ -157,7 +182,10 @@ function withHintForKey(hub: Using<'evidence'>, secret: string, error: unknown):
   return new RollcallError(error.code, { ...error.details, hint });
 }
 
-/** A second version with an expiry has leaked, or was enabled, and keeps that expiry. */
+/**
+ * Returns the key rotation that the two offered versions imply, if programs read the secret as a list of keys. Returns
+ * `undefined` if the second version has an expiry: it has then leaked or was re-enabled, and keeps that expiry.
+ */
 function findKeyRotation(
   { secrets, trust }: Using<'evidence'>,
   send: number,
@@ -168,6 +196,7 @@ function findKeyRotation(
   return { secret: second.secret, from: Math.min(send, second.version), to: Math.max(send, second.version) };
 }
 
+/** Validates the offered tokens, and returns them as version records. Throws `malformed_request`. */
 function readOffered({ vault, clock }: Basics, secret: string, { send, accept }: HostTokens): VersionRecord[] {
   const [current, next] = accept.map(({ version, token }) => ({ version, value: token.trim() }));
   const numbers = accept.map(({ version }) => version);
@@ -180,14 +209,18 @@ function readOffered({ vault, clock }: Basics, secret: string, { send, accept }:
   return accept.map(({ version, token }) => createVersion(vault, utf8(token.trim()), { ...fields, version }));
 }
 
-/** Fields become environment variables on every host, so not even a majority may add one. */
+/**
+ * Throws if an offered value does not have the same fields as the current one. Fields become environment variables on
+ * every host, so not even a majority may add one.
+ */
 function assertSameFields(stored: readonly VersionRecord[], { accept }: HostTokens): void {
   const current = stored.find(({ state }) => state === 'current')?.value;
   const text = current && decodeUtf8(current.reveal());
   for (const { token } of accept) if (text !== undefined && token.trim() !== text) assertSuccessor(text, token.trim());
 }
 
-function compare(
+/** Returns what the database and the trust record know about an offered version. */
+function classifyOffered(
   { trust, clock }: Basics,
   offered: VersionRecord,
   versions: readonly VersionRecord[],
@@ -204,6 +237,7 @@ function compare(
   return stored === undefined ? 'unknown' : 'accepted';
 }
 
+/** Returns which of the offered versions each host sends and accepts, from its reply or from its token file digests. */
 async function listHolders(
   hub: Using<'evidence'>,
   secret: string,
@@ -237,7 +271,10 @@ async function listHolders(
   return holders;
 }
 
-/** Returns a version of an encryption key that is newer than all offered ones, unless the trust record shows that it has ended. */
+/**
+ * Returns a host's version of an encryption key that is newer than all offered ones, unless the trust record shows that
+ * the version is no longer valid.
+ */
 function findNewerKey(
   hub: Using<'evidence'>,
   secret: string,
@@ -261,7 +298,10 @@ function matchReturned({ send, accept }: HostTokens, offered: readonly VersionRe
   return { sends: same.includes(send) ? send : null, alsoAccepts: same.find((version) => version !== send) ?? null };
 }
 
-/** Ends the rotation that was running at the time of the backup. */
+/**
+ * Finishes the rotation that was running at the time of the backup. It counts as rolled back if `send` is its old
+ * version, and otherwise as done. A rehearsal is canceled.
+ */
 export async function endRotation(
   hub: Using<'evidence'>,
   tx: Tx,

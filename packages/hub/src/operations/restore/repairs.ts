@@ -1,4 +1,9 @@
-/** What `hub accept-restore` does with each kind of fact in the trust record. */
+/**
+ * The repairs that `hub accept-restore` performs. The trust record is a file outside the database that records
+ * evictions, revocations and other trust changes. For each kind of fact in it, this file finds what the restored
+ * database has lost, and provides the steps that repeat it. The steps run before, within or after the transaction that
+ * starts the new epoch, from which on hosts accept the hub's assignments again.
+ */
 
 import { POOL_PREFIX } from '@rollcall/core/keys';
 import { decideRestoredHost, refusalAt, type TrustFactKind } from '@rollcall/core/pins';
@@ -31,18 +36,21 @@ import { changeParticipants } from '../manage-secrets/create-secret.ts';
 import { listGrants } from './list-grants.ts';
 import { actionForRevoked, listLostDeadlines, moveRestoredRotations, repeatDeadlines } from './restored-rotations.ts';
 
-/** What the database has lost of one kind, and the steps that repeat it. Every step must be safe to retry. */
+/** What the database has lost of one kind of fact, and the steps that repeat it. Every step must be safe to retry. */
 interface Repair {
-  /** Its part of the answer. */
+  /** This repair's part of the response to the operator. */
   readonly shown: Partial<RestoreAnswer>;
   beforeEpoch?(actor: Actor): Promise<void>;
   /** Runs in the transaction that begins the new epoch, and returns its part of the audit record. */
   withEpoch?(tx: Tx): Promise<AuditEntry['details']>;
-  /** Hosts apply the assignments of this step, whatever revisions they have. */
+  /** Runs in the new epoch, so hosts apply the assignments that it issues, whatever revisions they have. */
   afterEpoch?(actor: Actor): Promise<void>;
 }
 
-/** The rows only read. Each step runs for all kinds, in this order. */
+/**
+ * For each kind of fact, a function that plans its repair without writing, or `null` if it needs none here. Each step
+ * runs for all kinds, in this order.
+ */
 const repairs: Record<
   TrustFactKind,
   ((hub: Using<'evidence' | 'replicas'>, registry: readonly HostRecord[]) => Promise<Repair>) | null
@@ -91,7 +99,7 @@ const repairs: Record<
 
   grants: async (hub, registry) => ({
     shown: { removedGrants: await listLostRemovals(hub, registry), grants: await listGrants(hub, registry) },
-    // Lists them again, because evictions have removed some.
+    // List the removals again, because the evictions have already made some of them.
     afterEpoch: async (actor) => repeatRemovals(hub, await listLostRemovals(hub, await listReadableHosts(hub)), actor),
   }),
 
@@ -117,13 +125,14 @@ const repairs: Record<
     };
   },
 
-  // `acceptRestore` begins an epoch above the recorded one, which also ends all sessions.
+  // `acceptRestore` starts an epoch above the recorded one, which also invalidates all sessions.
   epoch: null,
   sessions: null,
   // `loadHubKeys` stores them again at startup.
   hubKeys: null,
 };
 
+/** Returns what the database has lost, for the operator, and the repairs to run. Writes nothing. */
 export async function planRepairs(
   hub: Using<'evidence' | 'replicas'>,
 ): Promise<{ answer: RestoreAnswer; plan: readonly Repair[] }> {
@@ -141,7 +150,10 @@ async function listReadableHosts({ db, vault }: Basics): Promise<HostRecord[]> {
   return (await listRegistry(db, vault)).filter((host) => host.status !== 'unreadable');
 }
 
-/** Skips damaged rows, which grant nothing. */
+/**
+ * Returns the grants that the database contains, but that the trust record shows as removed. Skips damaged rows, which
+ * grant nothing.
+ */
 async function listLostRemovals(hub: Basics, hosts: readonly HostRecord[]): Promise<RemovedGrant[]> {
   const { db, vault } = hub;
   const removed = new Set(hub.trust.record.removedGrants);
@@ -187,7 +199,10 @@ async function listLostWithdrawals({ db, vault }: Basics, removed: ReadonlySet<s
   );
 }
 
-/** Call before the trust record is accepted, because a running rotation then blocks these commands. */
+/**
+ * Removes the grants again. Call it before the restore is accepted, because after that a running rotation makes the hub
+ * refuse these removals.
+ */
 async function repeatRemovals(hub: Using<'evidence'>, lost: readonly RemovedGrant[], actor: Actor): Promise<void> {
   for (const rows of Map.groupBy(lost, ({ kind, of }) => `${kind} ${of}`).values()) {
     const { kind, of } = rows[0] as RemovedGrant;

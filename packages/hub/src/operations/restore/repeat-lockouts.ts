@@ -1,4 +1,9 @@
-/** Locks out hosts and revokes credentials again, according to the latest list that hosts have shown. */
+/**
+ * After a restore, repeats the lockouts (suspensions, evictions, bans and removals of hosts) and the revocations of
+ * credentials that the database has lost. The hub learns of them from its own signed lockout list, which hosts keep and
+ * send back (see `take-back-lists.ts`). Some entries must wait, because a later list may lift them: until the affected
+ * host has sent a heartbeat, or until the fleet has had time to reconnect.
+ */
 
 import { encodeHex } from '@rollcall/core/bytes';
 import { type ErrorCode, isRollcallError } from '@rollcall/core/errors';
@@ -29,26 +34,34 @@ import { recallDeparted } from '../turnover/return-host.ts';
 
 type Deps = Using<'evidence'>;
 
-/** States whose pending entries only wait for their host or for the time. */
+/** The lists of pending entries that were examined, and whose entries only wait for their host or for time to pass. */
 const examined = new WeakSet<Recovery['pending']>();
-const turns = new WeakMap<Deps, Promise<unknown>>();
+/** Each hub's last queued run of `repeatLockouts`. */
+const queuedRuns = new WeakMap<Deps, Promise<unknown>>();
 
-/** Reads only memory. `heard`: a host that has no later list to show. */
+/**
+ * Returns whether `repeatLockouts` may have something to do, without reading the database. `heard` is a host that has
+ * just sent a heartbeat and has no later list to send back.
+ */
 export function isLockoutDue(hub: Deps, heard?: string): boolean {
   const recovery = hub.revocations.recovery();
-  // A trust record rejects these hosts by itself, and `hub accept-restore` lists them before it changes them.
+  // If the hub still has its trust record, that record already rejects these hosts. Change nothing yet, because
+  // `hub accept-restore` first lists them for the operator.
   if (recovery === undefined || hub.trust.problem === 'behind') return false;
   if (recovery.credentials?.length) return true;
   if (recovery.pending.length === 0) return false;
   return !examined.has(recovery.pending) || recovery.pending.includes(heard ?? '') || hasFleetReturned(hub, recovery);
 }
 
-/** Safe to retry. Concurrent heartbeats take turns, and the later ones find nothing to do. */
+/**
+ * Repeats the lockouts and revocations that are due. `heard` is as for `isLockoutDue`. It is safe to retry. Concurrent
+ * calls run one at a time, and the later ones find nothing to do.
+ */
 export function repeatLockouts(hub: Deps, heard?: string): Promise<void> {
   const run = (): Promise<void> => repeatDue(hub, heard);
-  const turn = (turns.get(hub) ?? Promise.resolve()).then(run, run);
-  turns.set(hub, turn);
-  return turn;
+  const queued = (queuedRuns.get(hub) ?? Promise.resolve()).then(run, run);
+  queuedRuns.set(hub, queued);
+  return queued;
 }
 
 async function repeatDue(hub: Deps, heard: string | undefined): Promise<void> {
@@ -74,7 +87,10 @@ async function repeatDue(hub: Deps, heard: string | undefined): Promise<void> {
   });
 }
 
-/** Another replica was faster, or the row is damaged and grants nothing. */
+/**
+ * Returns `true` if the error means that the host is already locked out, because another replica was faster or the row
+ * is damaged and grants nothing. Rethrows any other error.
+ */
 function assertAlreadyOut(error: unknown): true {
   const codes: readonly ErrorCode[] = ['host_evicted', 'host_not_active', 'host_unknown', 'store_unreadable'];
   if (isRollcallError(error) && codes.includes(error.code)) return true;
@@ -85,7 +101,7 @@ function hasFleetReturned({ clock }: Deps, { shown }: Recovery): boolean {
   return hasElapsed(shown.lockouts?.atMs, HOSTS_RETURN_MS, latestNowMs(clock));
 }
 
-/** Returns `false` if the entry must wait. */
+/** Repeats one lockout if needed. Returns `true` if the entry is dealt with, or `false` if it must wait. */
 async function repeat(
   hub: Deps,
   lockout: Lockout,
@@ -99,7 +115,7 @@ async function repeat(
   const row = hasDeparted ? ({ ...stored, status: 'active' } as const) : stored;
   const action = decideLockout(lockout, { ...facts, row, isSelfJoined: typeof member?.joined_by === 'string' });
   if (action === null || action === 'wait') return action === null;
-  if (action === 'bar') await bar(hub, lockout);
+  if (action === 'bar') await registerAsEvicted(hub, lockout);
   else if (action === 'remove') await repeatEnd(hub, id, 'remove', hubActor);
   else if (action === 'suspend' && !hasDeparted) await suspendHost(hub, id, hubActor);
   else await repeatEnd(hub, id, state === 'banned' ? 'ban' : 'evict', hubActor);
@@ -107,8 +123,11 @@ async function repeat(
   return true;
 }
 
-/** Without its key, a suspended host could never be resumed, so it counts as evicted too. */
-function bar(hub: Deps, { host: id, state, incarnation }: Lockout): Promise<void> {
+/**
+ * Registers a host that the database does not know as evicted. This also applies to a suspended host, because without
+ * its key it could never be resumed.
+ */
+function registerAsEvicted(hub: Deps, { host: id, state, incarnation }: Lockout): Promise<void> {
   return commitChange(hub, async (tx) => {
     const rows = await listHostsIgnoringCase(tx, hub.vault, [id]);
     if (rows.some(({ host }) => host === 'unreadable' || host.status !== 'removed')) return;
@@ -130,7 +149,10 @@ function bar(hub: Deps, { host: id, state, incarnation }: Lockout): Promise<void
   });
 }
 
-/** Ends these operator tokens, pool tokens and JWT rules, with which a stolen machine would return. Safe to retry. */
+/**
+ * Revokes these operator tokens, pool tokens and JWT rules again. A stolen machine could otherwise use them to return.
+ * It is safe to retry.
+ */
 async function repeatRevokedCredentials(hub: Caches, ids: readonly string[]): Promise<void> {
   const isRevoked = (id: string): boolean => ids.includes(shortCredentialId(id));
   const details = { because: 'revoked_after_backup' };
@@ -159,8 +181,9 @@ async function repeatRevokedCredentials(hub: Caches, ids: readonly string[]): Pr
 }
 
 /**
- * A restored hub admits hosts before it knows all revoked credentials, so that autoscaling need not wait. This suspends
- * each host that has joined with one of them since the restore, once, and asks operators about it.
+ * Suspends, once, each host that has joined since the restore with one of the revoked credentials, and asks operators
+ * whether it is compromised. Such hosts can exist because a restored hub admits hosts before it knows all revoked
+ * credentials, so that autoscaling need not wait.
  */
 async function suspendRevokedJoins(hub: Basics, tx: Tx, ids: readonly string[]): Promise<void> {
   const revoked = new Set<unknown>(ids);

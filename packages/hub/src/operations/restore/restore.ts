@@ -1,4 +1,8 @@
-/** `hub restore`: fills an empty database from a backup and the checkpoint, in one transaction. */
+/**
+ * Implements `hub restore`, which fills an empty database in one transaction. It uses the backup, or the checkpoint
+ * (the hub's automatic copy of its database) if that is newer. It also marks the trust record, the file outside the
+ * database that records evictions and other trust changes, so that the hub waits for `hub accept-restore`.
+ */
 
 import { dirname } from 'node:path';
 import { encodeHex, utf8 } from '@rollcall/core/bytes';
@@ -23,17 +27,23 @@ import type { HubStorage } from '../back-up/back-up.ts';
 
 export interface RestoreResult {
   readonly backupAt: string;
-  /** `null`: no checkpoint was used. */
+  /** When the checkpoint was written, or `null` if no checkpoint was used. */
   readonly checkpointAt: string | null;
   /** Why no checkpoint was used. Absent if one was used, and with `--backup-only`. */
   readonly unusedCheckpoint?: { readonly file: string; readonly because: 'missing' | 'not_newer' };
   /** The audit records after the backup, from the checkpoint. */
   readonly recovered: readonly { readonly action: string; readonly target: string }[];
+  /** The number of audit records that neither the backup nor the checkpoint contains, up to the newer one's end. */
   readonly lostAuditRecords: number;
-  /** What the trust record knows and the restored database does not; `null`: there is no readable trust record. */
+  /** What the trust record knows and the restored database does not, or `null` if there is no readable trust record. */
   readonly lost: { readonly changes: number; readonly versions: readonly string[] } | null;
 }
 
+/**
+ * Restores the database from the backup `file`, and returns what was recovered and lost. With `isBackupOnly`, it does
+ * not restore from the checkpoint. Throws `database_not_empty`, `schema_newer`, or an error for a backup or checkpoint
+ * that cannot be read.
+ */
 export async function restore(storage: HubStorage, file: string, isBackupOnly: boolean): Promise<RestoreResult> {
   const { paths, vault, clock } = storage;
   const backup = await readKnownSchema(storage, file);
@@ -66,7 +76,7 @@ export async function restore(storage: HubStorage, file: string, isBackupOnly: b
       await writeMeta(tx, vault, 'epoch', String(Math.max(newest.position.epoch + 1, numberAbove(at))));
       keepAuditTree(tx, vault);
       await appendAudit(tx, { at, actor: hubActor, action: 'hub.restored', target: 'hub', outcome: 'done', details });
-      // The files come before the commit, so that no crash leaves a restored database that needs no confirmation.
+      // Write the files before the commit, so that no crash leaves a restored database that needs no confirmation.
       const record = await requireConfirmation(storage);
       if (newest.hubRoot !== null && !exists(paths.hubRoot)) await replaceFile(paths.hubRoot, utf8(newest.hubRoot));
       const lost = record === undefined ? null : await findLost(tx, record, newest.position);
@@ -77,14 +87,17 @@ export async function restore(storage: HubStorage, file: string, isBackupOnly: b
   }
 }
 
-/** For a backup from before 0.3.0. If a later release has run here, its checkpoint says which secrets only warn. */
+/**
+ * For a backup from before 0.3.0, marks the secrets for which unverified items only warn instead of stopping a
+ * rotation. If a later release has run here, its checkpoint says which secrets those are. Otherwise all are marked.
+ */
 async function restoreWarnings(storage: HubStorage, tx: Tx): Promise<void> {
   const checkpoint = await readBackupFile(storage.paths.checkpoint, storage).catch(() => undefined);
   if (checkpoint === undefined || checkpoint.position.schema < FIRST_STRICT_SCHEMA) {
     await markUpgradedSecrets(tx, storage.vault);
     return;
   }
-  // `--backup-only` must work with a damaged checkpoint. All secrets are then strict.
+  // `--backup-only` must work with a damaged checkpoint. Unverified items then stop the rotations of all secrets.
   const row = await findUpgradedRow(checkpoint).catch(() => undefined);
   await deleteMeta(tx, 'upgraded_secrets');
   if (row !== undefined) await insertPage(tx, { table: 'meta', rows: [row] });
@@ -105,6 +118,7 @@ async function readKnownSchema(storage: HubStorage, file: string): Promise<Backu
   return backup;
 }
 
+/** Returns the checkpoint if it exists and is newer than the backup. Throws if it is unusable. */
 async function findNewerCheckpoint(storage: HubStorage, { position }: Backup): Promise<Backup | undefined> {
   if (!exists(storage.paths.checkpoint)) return undefined;
   const checkpoint = await readKnownSchema(storage, storage.paths.checkpoint).catch((error: unknown) => {
@@ -117,7 +131,10 @@ async function findNewerCheckpoint(storage: HubStorage, { position }: Backup): P
   return lead > 0 ? checkpoint : undefined;
 }
 
-/** Creates the schema that the backup was made with. The hub migrates it at its next start. */
+/**
+ * Creates the schema that the backup was made with, and inserts all its rows. The hub migrates the schema at its next
+ * start.
+ */
 export async function insertAll(tx: Tx, backup: Pick<Backup, 'position' | 'pages'>): Promise<void> {
   await migrate(tx, migrations.slice(0, backup.position.schema));
   const tables = await listTables(tx);
@@ -132,6 +149,7 @@ export async function insertAll(tx: Tx, backup: Pick<Backup, 'position' | 'pages
   }
 }
 
+/** Adds the audit records up to `upTo` from the backup, because a checkpoint contains only the newest ones. */
 async function insertAudit(tx: Tx, backup: Backup, upTo: number): Promise<void> {
   const present = await tx.selectFrom('audit').select('seq').where('seq', '<=', upTo).execute();
   const isNeeded = ({ seq }: Row) => Number(seq) <= upTo && !present.some((row) => row.seq === Number(seq));
@@ -146,7 +164,7 @@ async function insertAudit(tx: Tx, backup: Backup, upTo: number): Promise<void> 
   }
 }
 
-/** Archived records count as present. */
+/** Returns the number of audit records, including the archived ones. */
 async function countAudit(tx: Tx, archived: number): Promise<number> {
   const { count } = await tx
     .selectFrom('audit')
@@ -166,7 +184,10 @@ function listActions(tx: Tx, after: number): Promise<RestoreResult['recovered']>
     .execute();
 }
 
-/** Makes the hub wait for `hub accept-restore`. With a missing or corrupt trust record, it waits anyway. */
+/**
+ * Marks the trust record so that the hub waits for `hub accept-restore`, and returns the record. Returns `undefined` if
+ * it is missing or corrupt, in which case the hub waits anyway.
+ */
 async function requireConfirmation({ paths, vault }: HubStorage): Promise<TrustRecord | undefined> {
   const file = createTrustStorage(paths.trustRecord);
   try {

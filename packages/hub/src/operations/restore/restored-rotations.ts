@@ -1,4 +1,8 @@
-/** After a restore, moves rotations of shared tokens to where the trust record says they were. */
+/**
+ * After a restore, brings the rotations of shared tokens up to date. The database may show a rotation in a phase that
+ * it has long left. The trust record, a file outside the database, records which versions have been disabled or given
+ * an expiry since, and from that the hub infers the real phase and deadline. `hub accept-restore` calls this code.
+ */
 import { hasLostRollback, reopen } from '@rollcall/core/internal/reopen';
 import { findLostDeadline } from '@rollcall/core/pins';
 import {
@@ -30,14 +34,22 @@ import { endRotation } from './adopt-tokens.ts';
 
 type Deps = Using<'evidence' | 'replicas'>;
 
+/** How a secret's state in the database compares with the trust record. */
 interface Comparison {
+  /** The current version according to the database. */
   readonly current: number | undefined;
-  /** Includes a finished rotation whose rollback the restore has lost, as it was when that rollback began. */
+  /**
+   * The running rotation. If the restore has lost the rollback of a finished rotation, this is that rotation as it was
+   * when the rollback began.
+   */
   readonly running: Rotation | undefined;
-  /** That finished rotation, as the database has it. */
+  /** The finished rotation whose rollback was lost, as the database contains it. */
   readonly toReopen: Rotation | undefined;
+  /** The versions that the trust record rejects. */
   readonly revoked: readonly number[];
+  /** Whether the trust record accepts a version that is newer than all in the database. */
   readonly hasLostVersion: boolean;
+  /** The phase that the trust record implies for the running rotation, if any. */
   readonly phase: RecordedPhase | null;
 }
 
@@ -47,7 +59,7 @@ async function compareWithRecord({ vault, trust, clock }: Basics, db: Db, secret
   const old = versions.find(({ version, value }) => version === newest?.from && value !== undefined);
   const recordedOld = old && trust.record.versions.get(hexOf(old.digest));
   const toReopen = newest !== undefined && hasLostRollback(newest, recordedOld) ? newest : undefined;
-  // The hub does not know whom the lost rollback has excluded, so it waits for everyone.
+  // The hub does not know which participants the lost rollback excluded, so it waits for all of them.
   const reopened = toReopen && reopen(toReopen, [], clock.now());
   const running = reopened ?? (newest !== undefined && isRunning(newest) ? newest : undefined);
   const revoked = refusedOf(versions, trust);
@@ -63,7 +75,9 @@ async function compareWithRecord({ vault, trust, clock }: Basics, db: Db, secret
   return { current, running, toReopen, revoked, hasLostVersion, phase };
 }
 
-/** What the hub or the operator must do about a version that the database accepts but the trust record rejects. */
+/**
+ * Returns what the hub or the operator must do about a version that the database accepts but the trust record rejects.
+ */
 export async function actionForRevoked(
   hub: Basics,
   secret: string,
@@ -81,7 +95,7 @@ export async function actionForRevoked(
   return running === undefined && isDisabled ? 'disable' : 'none';
 }
 
-/** Versions that end earlier according to the trust record than according to the database. */
+/** Returns the versions that expire earlier according to the trust record than according to the database. */
 export async function listLostDeadlines({ vault, trust, clock, settings }: Basics, db: Db) {
   const nowMs = clock.now();
   const soonestMs = nowMs + shortestDeadlineMs(settings.heartbeatMs);
@@ -91,8 +105,8 @@ export async function listLostDeadlines({ vault, trust, clock, settings }: Basic
     const recorded = trust.record.versions.get(digest);
     const untilMs = findLostDeadline(recorded, stored, soonestMs);
     if (untilMs === undefined) continue;
-    // A planned deadline needs its rotation. The record itself enforces an expiry.
-    if (recorded?.expiresAtMs !== undefined || isEndedBy(await findRunning(db, vault, secret), version))
+    // A planned deadline applies only while its rotation is running. An expiry is enforced by the trust record itself.
+    if (recorded?.expiresAtMs !== undefined || willDisable(await findRunning(db, vault, secret), version))
       lost.push({ secret, version, untilMs });
   }
   return lost;
@@ -102,7 +116,7 @@ export async function listLostDeadlines({ vault, trust, clock, settings }: Basic
 export async function repeatDeadlines(hub: Basics, tx: Tx): Promise<void> {
   for (const { secret, version, untilMs } of await listLostDeadlines(hub, tx)) {
     const running = await findRunning(tx, hub.vault, secret);
-    if (running !== undefined && isEndedBy(running, version))
+    if (running !== undefined && willDisable(running, version))
       await storeRotation(hub, tx, { ...running, terms: withDeadline(running.terms, untilMs) }, running.phase);
     for (const stored of await listVersions(tx, hub.vault, secret)) {
       if (stored.version === version && stored.enabledUntilMs !== null)
@@ -111,11 +125,15 @@ export async function repeatDeadlines(hub: Basics, tx: Tx): Promise<void> {
   }
 }
 
-function isEndedBy(running: Rotation | undefined, version: number): boolean {
+/** Returns whether the running rotation has yet to disable this version. */
+function willDisable(running: Rotation | undefined, version: number): boolean {
   return running?.from === version && isBeforeDisable(running.phase) && !isRehearsal(running);
 }
 
-/** Call in the new epoch, so that hosts apply the assignments. Skips secrets with damaged rows. Safe to repeat. */
+/**
+ * Moves each shared token's rotation to the phase that the trust record implies. Call it in the new epoch, so that
+ * hosts apply the assignments. Skips secrets with damaged rows, and is safe to repeat.
+ */
 export async function moveRestoredRotations(hub: Deps, actor: Actor): Promise<void> {
   for (const secret of await listTokenNames(hub.db)) await awaitOrUnreadable(moveRotation(hub, secret, actor));
 }
@@ -136,14 +154,20 @@ function moveRotation(hub: Deps, secret: string, actor: Actor): Promise<void> {
   });
 }
 
-/** Issues no assignments, because hosts may have returned to the old version already. */
+/**
+ * Reopens a finished rotation for its lost rollback. Issues no assignments, because hosts may have returned to the old
+ * version already.
+ */
 async function repeatReopening(hub: Basics, tx: Tx, reopened: Rotation, stored: Phase, actor: Actor): Promise<void> {
   await storeRotation(hub, tx, reopened, stored);
   await reenableOldVersion(hub, tx, reopened);
   await recordRotation(hub, tx, reopened, actor, 'rotation.rolled_back', { out_of: stored, because: 'restored' });
 }
 
-/** Hosts may still send the new version of an ended rotation, if the trust record accepts that version for a while. */
+/**
+ * Keeps the disabled new version of a finished rotation enabled until its expiry in the trust record, if it has one.
+ * Hosts may still send that version.
+ */
 async function keepUntilExpiry({ vault, trust }: Basics, tx: Tx, { secret, to }: Rotation): Promise<void> {
   const versions = await listVersions(tx, vault, secret);
   const ended = versions.find(({ version, state }) => version === to && state === 'disabled');

@@ -1,4 +1,8 @@
-/** The hub can revoke only certificates that it has a row for. After a restore, it asks each agent for those of its programs. */
+/**
+ * Recovers the certificate records that a restore has lost, because the hub can revoke only certificates that it has a
+ * record of. After a restore, the hub asks each agent in the heartbeat response for the certificates of its programs,
+ * verifies them, and stores those that it does not know.
+ */
 import { encodeHex, equalBytes } from '@rollcall/core/bytes';
 import { isRollcallError, RollcallError } from '@rollcall/core/errors';
 import { parseCsrUse } from '@rollcall/core/keys';
@@ -18,9 +22,17 @@ import { isSerialOf } from '../../keys/certificates/host-serial.ts';
 
 type Shown = NonNullable<HeartbeatBody['shownCertificates']>[number];
 
-/** The last agent process that has answered, so that a copy of a host cannot answer for it. Asking again does no harm. */
+/**
+ * For each host, the epoch, trust state and agent instance of the last answer. The instance is included so that a copy
+ * of a host cannot answer for it. Asking again does no harm.
+ */
 const answered = new WeakMap<HostTrust, string>();
 
+/**
+ * Stores the certificates in the heartbeat, or returns the `showCertificates` field that asks for them. Returns an
+ * empty string if there is nothing to ask. The hub asks from the restore until one certificate lifetime after the
+ * restore is accepted. A failure is logged, and the hub asks again.
+ */
 export function takeBackCertificates(hub: Caches, heartbeat: RecordedHeartbeat): Part {
   const { body, sender, time } = heartbeat;
   const isFrozen = hub.trust.problem !== null;
@@ -60,7 +72,7 @@ function verifyShown(hub: Caches, { sender }: RecordedHeartbeat, shown: Shown): 
   const refuse = (reason: string): Error => new RollcallError('certificate_unusable', { reason });
   try {
     const use = parseCsrUse(shown.use);
-    // Its row would make it a credential for the hub again.
+    // Never recover a client certificate, because its record would make it a valid credential for the hub again.
     if (use === 'client') throw refuse('client');
     const der = Buffer.from(shown.certificate, 'base64url');
     const { authorityKeyId, serial, spkiSha256, notBeforeMs, notAfterMs } = parseCertificate(der);
@@ -79,7 +91,7 @@ function verifyShown(hub: Caches, { sender }: RecordedHeartbeat, shown: Shown): 
       incarnation,
       use,
       key_sha256: encodeHex(spkiSha256),
-      // The real proof is lost, and earlier releases know no value for that.
+      // How the host really authenticated is unknown, and earlier releases have no value for "unknown".
       proof: 'pinned-key',
       authority: issuer.id,
       issued_at: notBeforeMs,
@@ -112,6 +124,7 @@ async function store(hub: Caches, tx: Tx, id: string, records: readonly Certific
   const host = await findHost(tx, hub.vault, id);
   const assigned: readonly string[] = identitiesOf(host);
   const isUnassigned = lost.some(({ use }) => use.startsWith('service/') && !assigned.includes(`/${use}`));
-  // The revocation list looks only at hosts that have changed, and at all hosts when the restore is accepted.
+  // Mark the host as changed, so that its certificates are revoked. The revocation list examines only changed hosts,
+  // except when the restore is accepted.
   if (hub.trust.problem === null && (host?.status !== 'active' || isUnassigned)) await recordChange(tx, id);
 }

@@ -1,4 +1,9 @@
-/** Hosts keep the hub's signed lists. A restored hub takes its later lists back from a host before it sends that host any. */
+/**
+ * Exchanges the hub's two signed lists with hosts in heartbeats: the revoked certificates, and the lockouts of hosts
+ * and credentials. Hosts keep the latest lists. After a restore, a host may therefore have newer lists than the hub,
+ * and the hub fetches those before it sends that host any of its own. This is how the hub recovers the revocations that
+ * the restore has lost.
+ */
 
 import { isRollcallError } from '@rollcall/core/errors';
 import {
@@ -26,8 +31,14 @@ import { isLockoutDue, repeatLockouts } from './repeat-lockouts.ts';
 
 type Deps = Using<'keys' | 'evidence'>;
 
+/** How long after activating a key the hub accepts lockout lists that are signed with a key that it has lost. */
 const LOST_KEY_USED_MS = 86_400_000; // 1 d
 
+/**
+ * Returns the response fields with the hub's lists, or the `showLists` field that asks the host for its newer ones.
+ * Lists that the host has sent back are merged first, and their lockouts are repeated. Rejects if that locks out the
+ * sender itself.
+ */
 export function exchangeLists(hub: Deps, heartbeat: RecordedHeartbeat): Part {
   const { body, sender, time } = heartbeat;
   const recovery = hub.revocations.recovery();
@@ -37,7 +48,7 @@ export function exchangeLists(hub: Deps, heartbeat: RecordedHeartbeat): Part {
     return held !== undefined && isLostList(recovery, kind, held, hub.trust.problem !== null);
   });
   if (lost.some((kind) => body.shownLists?.[kind] === undefined)) return field('showLists', lost);
-  // An older agent cannot dispute its own suspension.
+  // An older agent, which reports no lists, cannot send a later list that disputes its own suspension.
   const heard = body.lists && sender.entry.id;
   if (lost.length === 0 && !isLockoutDue(hub, heard)) return sendLists(hub, heartbeat);
   return takeBack(hub, heartbeat, lost)
@@ -59,10 +70,11 @@ function sendLists(hub: Deps, heartbeat: RecordedHeartbeat): string {
   return sendRevocations(hub, heartbeat) + sendLockouts(hub, heartbeat);
 }
 
+/** Verifies the lists that the host has sent back, and adds their content to the hub's recovery state. */
 async function takeBack(hub: Deps, heartbeat: RecordedHeartbeat, kinds: readonly ListKind[]): Promise<void> {
   const isFrozen = hub.trust.problem !== null;
   const { serial } = hub.hubKey;
-  // Only lockouts, which grant nothing. A forged revocation list could add a root.
+  // Accept a lost hub key only for lockouts, which grant nothing. A forged revocation list could add a root.
   const serials = {
     revocations: serial,
     lockouts: serial > 1 && kinds.includes('lockouts') ? await readFirstLostSerial(hub) : serial,
@@ -95,8 +107,9 @@ async function takeBack(hub: Deps, heartbeat: RecordedHeartbeat, kinds: readonly
 }
 
 /**
- * Hosts trust a hub that has lost its key only after another rotation, so their lists have a serial that this database
- * has skipped. A key that it has replaced may have leaked, and never counts.
+ * Returns the lowest hub key serial to accept on a lockout list. Hosts trust a hub that has lost its key only after
+ * another key rotation, so their lists have a serial that this database has skipped. Those serials count for one day
+ * after that rotation. A key that this database has replaced may have leaked, and never counts.
  */
 async function readFirstLostSerial({ db, hubKey: { serial }, clock }: Deps): Promise<number> {
   const last = (await listRecorded(db, 'hub.keys_activated')).find(({ details }) => details['serial'] === serial);
@@ -106,7 +119,10 @@ async function readFirstLostSerial({ db, hubKey: { serial }, clock }: Deps): Pro
 
 type ShownList = VerifiedList & { readonly kind: ListKind };
 
-/** A host with an invalid list still gets the hub's, because its disk may be damaged. */
+/**
+ * Returns the host's list if its signature is valid and it is not provisional, and otherwise `undefined`. A host with
+ * an invalid list still receives the hub's list, because its disk may be damaged.
+ */
 function verifyShown(
   hub: Deps,
   { body, sender }: RecordedHeartbeat,

@@ -1,4 +1,8 @@
-/** Disables an auth method in phases, like a rotation: once every host uses a stronger one, the hub rejects it. */
+/**
+ * Disables an auth method (`shared-token` or `host-token`) for the fleet, using the phases of a rotation. The hub waits
+ * until every host authenticates with a stronger method and the old one has been unused for the quiet window. It then
+ * rejects the method, and confirms that with a test request to itself. Nothing is sent to hosts.
+ */
 
 import {
   type DisablingObservations,
@@ -45,6 +49,7 @@ interface DisablingView extends DisablingObservations {
   readonly blockers: readonly Blocker[];
 }
 
+/** The implementation of `Rotator`, the interface through which the rotation job drives each kind of rotation. */
 export const authMethodRotator: Rotator<DisablingView> = {
   async check(hub, db, latest, input) {
     const { exclude, reason, deadlineMs, auto = 'off' } = input;
@@ -82,7 +87,7 @@ export const authMethodRotator: Rotator<DisablingView> = {
   // The hub sends nothing to hosts.
   planBatch: ({ rotation }) => ({ kind: 'switch', participants: [], canary: rotation.canary }),
 
-  // No participants: the hub itself saw all of this evidence.
+  // Pass no participants, because the hub saw all of this evidence itself and relies on no agent's report.
   continuesAutomatically: ({ rotation, blockers }) => continuesAutomatically(rotation, blockers, []),
 
   switchParticipants: async () => undefined,
@@ -113,7 +118,10 @@ export const authMethodRotator: Rotator<DisablingView> = {
   },
 };
 
-/** The switch phase has every requirement that needs no recorded uses. */
+/**
+ * Returns the hosts and blockers that disabling the method would have now, for `rotation plan`. It evaluates the switch
+ * phase, which has every requirement that does not depend on recorded uses.
+ */
 export async function predictDisabling(hub: Using<'evidence'>, imagined: Rotation): Promise<Prediction> {
   const nowMs = hub.clock.now();
   const observations = {
@@ -132,7 +140,7 @@ async function viewDisabling(hub: Using<'evidence'>, db: Db, rotation: Rotation)
     found === null
       ? null
       : { isRefused: found.refuses.includes(rotation.from), isControlled: found.accepts.includes(rotation.to) };
-  // Showing a rotation that has ended must not start the recording again.
+  // Showing a finished rotation must not start recording uses again.
   const evidence = isRunning(rotation)
     ? hub.evidence.watch(rotation.secret, ANY_VERSION)
     : startEvidence(REPLICA, hub.clock.now());
@@ -162,12 +170,14 @@ async function probeDisabling(hub: Using<'evidence'>, rotation: Rotation): Promi
   }
 }
 
+/** Returns `false` only in the disable phase, until this replica's probe has passed. */
 function hasPassedOwnProbe({ probes }: Using<'evidence'>, rotation: Rotation): boolean {
   const { secret, phase, from, to } = rotation;
   const known = probes.find(secret, REPLICA, probedStateOf(rotation));
   return phase !== 'disable' || (known?.refuses.includes(from) === true && known.accepts.includes(to));
 }
 
+/** Returns whether the hub refuses the method (`isRefused`), and whether it accepts the control (`isControlled`). */
 async function probeOwnListener(
   hub: Using<'evidence'>,
   rotation: Rotation,
@@ -186,7 +196,9 @@ async function probeOwnListener(
   return { isRefused: verdict === 'refused', isControlled: true };
 }
 
-/** Any shared token whose value the hub can read. Which one does not matter, because all use the same auth method. */
+/**
+ * Returns any shared token that the hub checks itself. Which one does not matter, because all use the same auth method.
+ */
 function findSharedToken({ secrets }: Caches): string | undefined {
   for (const secret of secrets.tokens()) {
     if (kindOfSecret(secrets, secret).isCheckedElsewhere) continue;
@@ -196,7 +208,9 @@ function findSharedToken({ secrets }: Caches): string | undefined {
   return undefined;
 }
 
-/** The derived token of any active host to which the fleet's rule applies. */
+/**
+ * Returns the derived token of any active host to which the fleet's rule applies, or an empty object if there is none.
+ */
 function findHostToken({ registry, secrets }: Caches): { readonly text?: string; readonly host?: string } {
   const entry = registry
     .entries()
@@ -207,7 +221,7 @@ function findHostToken({ registry, secrets }: Caches): { readonly text?: string;
   return { text: encodeToken('rcb', keys['heartbeat'] as Uint8Array), host: entry.id };
 }
 
-/** Results from an earlier phase do not count. */
+/** Returns the key under which a probe result is stored. It differs for each phase, so earlier results do not count. */
 function probedStateOf({ id, phaseStartedAtMs }: Rotation): string {
   return `${id} ${phaseStartedAtMs}`;
 }

@@ -1,4 +1,9 @@
-/** Rotates the certificate authority to a new intermediate, under the same root or a new one. */
+/**
+ * Rotates Rollcall's certificate authority to a new intermediate, under the same root or a new one. Hosts first receive
+ * a trust bundle that includes the new root. The new intermediate then starts to issue, and hosts replace their
+ * certificates. Finally the hub stops trusting the old intermediate. The rotation does not wait for hosts that are
+ * "asleep": those that have long been offline and have no valid certificate from the old intermediate.
+ */
 
 import { encodeHex, equalBytes } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
@@ -53,10 +58,14 @@ import { decideStrictness } from '../../secrets/shared-tokens/strictness.ts';
 interface AuthorityView extends ObservedRotation, AuthorityObservations {
   readonly versions: readonly AuthorityRecord[];
   readonly unverified: readonly Unverified[];
-  /** The hub does not advance by itself before this time. An operator can. */
+  /**
+   * The hub does not advance by itself before this time, so that verifiers can fetch the new JWT key. An operator can
+   * advance earlier.
+   */
   readonly heldUntilMs?: number | undefined;
 }
 
+/** The implementation of `Rotator`, the interface through which the rotation job drives each kind of rotation. */
 export const authorityRotator: Rotator<AuthorityView> = {
   check: checkStart,
 
@@ -72,7 +81,7 @@ export const authorityRotator: Rotator<AuthorityView> = {
     return { rotation, details: { ...keys, notAfter: toTime(intermediate.notAfterMs), ...terms } };
   },
 
-  // Heartbeats bring all the evidence.
+  // There is nothing to probe, because heartbeats provide all the evidence.
   observe: async () => undefined,
 
   view: viewAuthority,
@@ -95,7 +104,8 @@ export const authorityRotator: Rotator<AuthorityView> = {
 
   whyDisableNow: ({ rotation }, nowMs) => (isDisableDue(rotation, nowMs) ? 'deadline' : null),
 
-  // The bundle tells all hosts to switch. Their heartbeats spread the requests.
+  // There are no batches. The trust bundle tells all hosts to switch, and their heartbeats spread the requests over
+  // time.
   planBatch: ({ rotation }) => ({ kind: 'switch', participants: [], canary: rotation.canary }),
 
   continuesAutomatically: ({ rotation, blockers, unverified, heldUntilMs }) =>
@@ -130,7 +140,7 @@ export const authorityRotator: Rotator<AuthorityView> = {
   },
 };
 
-/** Without `root`, assumes a new one. */
+/** Returns the rotation that would start, or throws if it may not. Without `root`, assumes a new root. */
 async function checkStart(
   hub: Caches,
   db: Db,
@@ -156,7 +166,10 @@ async function checkStart(
   );
 }
 
-/** Assumes a new root, so that every host needs a new bundle and a new certificate. */
+/**
+ * Returns the hosts, blockers and unverified items that a rotation would have now, without starting one. Assumes a new
+ * root, so that every host needs a new trust bundle and a new certificate.
+ */
 export async function predictAuthority(
   hub: Caches,
   imagined: Rotation,
@@ -202,6 +215,7 @@ function classifyRoot({ trust }: Basics, records: readonly AuthorityRecord[], ro
   return states.includes('issuing') ? 'current' : 'other';
 }
 
+/** Returns the hosts that the rotation waits for and that still depend on the outgoing authority. */
 function hostsBehind({ rotation, hosts }: AuthorityView): readonly string[] {
   const { awake } = splitAuthorityHosts(rotation, hosts);
   return awake.filter((host) => !hasLeftOutgoing(rotation, host)).map(({ id }) => id);
@@ -236,7 +250,8 @@ async function viewAuthority(hub: Caches, db: Db, rotation: Rotation): Promise<A
       isSilent: hasMissedHeartbeats(entry, monotonicMs),
       lastSeenAtMs: nullIfNever(entry.lastSeenAt),
       hasBundle: entry.bundleId === bundleId,
-      // After a restart, the hub does not know whether an offline host keeps a list.
+      // After a restart, the hub does not know whether an offline host keeps a revocation list, so it assumes that of
+      // each host with a certificate.
       checksPeers: entry.revocations !== undefined || (!fresh && certified?.has(entry.id) === true),
       isService: entry.identities.length > 0,
       isReissuing: entry.isReissuing,

@@ -1,4 +1,8 @@
-/** Finds the step that the hub would take by itself, without taking it. */
+/**
+ * Decides what the hub does next in a running rotation, without an operator. The rotation job calls `findStep`, which
+ * only reads, and then runs the step that it returns. A rotator implements one kind of rotation, and its view is the
+ * observed state of one rotation, including the blockers of the current phase.
+ */
 import { awaitsValue } from '@rollcall/core/internal/awaited-value';
 import { mustSwitchNow } from '@rollcall/core/internal/turnover';
 import {
@@ -22,14 +26,24 @@ import type { TokenView } from '../../secrets/shared-tokens/view-token.ts';
 import { waitsAfterRestore } from './after-restore.ts';
 
 interface DueStep {
+  /** Performs the step, in the transaction that was passed to `findStep`. */
   readonly take: Step;
-  /** Hosts with an outdated assignment must get a new one first. */
+  /** Whether hosts with an outdated assignment must receive a new one before this step. */
   readonly followsReissue?: boolean;
-  /** The trust record must be writable. */
+  /** Whether the step requires the trust record to be writable. */
   readonly needsRecord?: boolean;
 }
 
-/** In this order: enforces the deadline, takes a step of the rotator, switches the next batch, or ends the phase. */
+/**
+ * Returns the step that is due, or `undefined` if the rotation must wait. The first of these that applies wins:
+ * 1. Disable the old version at once, for example at the deadline.
+ * 2. Take a step toward obtaining the new value from an issuer.
+ * 3. Wait for hosts after a restore.
+ * 4. Take a step that is specific to the rotator.
+ * 5. Switch the next batch of participants, or pause the rotation.
+ * 6. Take the next step of a rehearsal, or advance to the next phase if the rotation may continue by itself.
+ * 7. Leave the accept phase despite its blockers, because the deadline is near.
+ */
 export async function findStep(
   hub: Using<'evidence' | 'wakeups'>,
   tx: Tx,
@@ -44,11 +58,11 @@ export async function findStep(
 
   const because = rotator.whyDisableNow(view, nowMs);
   if (because !== null) return { take: () => enter(disableAtOnce(rotation, nowMs), because) };
-  const forValue = awaitsValue(rotation) && (await rotator.awaitedValue?.findStep(hub, tx, view));
-  if (forValue) return { take: forValue };
+  const valueStep = awaitsValue(rotation) && (await rotator.awaitedValue?.findStep(hub, tx, view));
+  if (valueStep) return { take: valueStep };
   if (waitsAfterRestore(view)) return undefined;
-  const own = await rotator.findOwnStep?.(hub, tx, view);
-  if (own) return { take: own };
+  const rotatorStep = await rotator.findOwnStep?.(hub, tx, view);
+  if (rotatorStep) return { take: rotatorStep };
   const batch = rotator.planBatch(view, nowMs, heartbeatMs);
   if (batch.kind !== 'switch' || batch.participants.length > 0 || batch.canary !== rotation.canary)
     return { take: () => applyBatch(hub, tx, rotator, view, batch) };
@@ -67,6 +81,11 @@ export async function findStep(
   return { take, followsReissue: true };
 }
 
+/**
+ * Moves the rotation to its next phase, and starts any follow-up rotation if this one is then finished. Throws if the
+ * phase has blockers, `rotation_paused`, or `rotation_moved_on` or `phase_not_reached` if the rotation is not in the
+ * phase `expected`.
+ */
 export async function advance(
   hub: Using<'evidence'>,
   tx: Tx,
