@@ -109,7 +109,7 @@ it('repeats an event with the same id after a failure and a restart, and only on
   expect([await after(RETRY_MAX_MS), await after(0), webhook.checks()]).toMatchObject([first, [], [{ ok: true }]]);
 });
 
-it('writes nothing in a round without news', async () => {
+it('writes nothing in a round without new events', async () => {
   hub.tamper(
     `create trigger no_write before insert on meta when new.key = 'webhook' begin select raise(abort, 'written'); end`,
   );
@@ -118,7 +118,7 @@ it('writes nothing in a round without news', async () => {
   await expect(after(0)).rejects.toThrow();
 });
 
-it('gives an event up after three days, and logs that', async () => {
+it('drops an undelivered event after three days, and logs that', async () => {
   statusOf = () => 400;
   await refuse('192.0.2.1');
   expect([await after(0), await after(RETRY_MAX_MS), await after(EVENT_KEPT_MS)]).toMatchObject([[{}], [{}], []]);

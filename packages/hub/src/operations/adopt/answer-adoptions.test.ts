@@ -84,7 +84,7 @@ async function restoreAfter(lost: () => Promise<unknown>): Promise<void> {
   hub = await hub.restart();
 }
 
-it('carries out the declaration at the adoption, and neither the file nor an export changes anything', async () => {
+it('applies the declared settings at the adoption, and applying the file or an export then changes nothing', async () => {
   await expectSettled();
   await expect(showPolicy(hub, 'api')).rejects.toMatchObject({
     details: { hint: expect.stringContaining('rollcall/secret=api') },
@@ -108,7 +108,7 @@ it('lets a rotation wait for the adoption, but not for an unknown secret', async
   expect([hub.secrets.tokens(), steps]).toEqual([['api'], []]);
 });
 
-it('holds the accept phase until the agent reports an adopted Secret, but not for a refused one', async () => {
+it('blocks the accept phase until the agent reports an adopted Secret, but not for a refused one', async () => {
   await offer(job, ['short-token']);
   await offer(shop);
   await rotateSecret(hub, { secret: 'api', auto: 'all' });
@@ -121,7 +121,7 @@ it('holds the accept phase until the agent reports an adopted Secret, but not fo
   expect((await showRotation(hub, 'api')).unverified).toMatchObject([{ code: 'store_orphaned', place: shop.uri }]);
 });
 
-it('holds the accept phase for a named Secret until it is adopted, or no longer named', async () => {
+it('blocks the accept phase for a Secret in adopt_from until it is adopted or no longer listed', async () => {
   const unadopted = async (): Promise<unknown> =>
     (await showRotation(hub, 'api')).unverified
       ?.filter(({ who }) => who.startsWith('not-adopted/'))
@@ -144,7 +144,7 @@ it('changes and prunes a secret that waits', async () => {
   expect((await showPolicy(hub, 'api')).policy).toEqual({ schedule: '0 9 * * 1' });
 });
 
-it('gives no Secret what the admin has not allowed, and audits that once', async () => {
+it('refuses a Secret that the admin has not allowed, and audits the refusal once', async () => {
   expect(await offer(bank)).toHaveProperty('receipt');
   for (const secret of ['bank', 'bank', 'typo', 'master'])
     expect(await offer({ ...shop, secret })).toEqual({ ...shop, secret, verdict: 'forbidden' });
@@ -165,13 +165,13 @@ it('lets only an admin change the permission', async () => {
   expect(Object.keys((await exportSetup(hub, team.scope)).secrets ?? {})).toEqual(['api']);
 });
 
-it('takes no offer without the host key, or for another store', async () => {
+it('ignores an offer that does not prove the host key, or that is for another store', async () => {
   for (const sealed of [sealOffer(shop, [TOKEN], hub.random(32), hub.random), sealOffer(job, [TOKEN], key, hub.random)])
     expect((await ask([{ ...shop, offer: sealed }])).stores).toEqual([{ ...shop, verdict: 'empty' }]);
   expect(await offer(shop)).toHaveProperty('receipt');
 });
 
-it('takes a further Secret only with a known token, or with none', async () => {
+it('adopts a further Secret only if it contains a known token or no token', async () => {
   for (const tokens of [[], [TOKEN, `${TOKEN}2`]])
     expect(await offer(shop, tokens)).toMatchObject({ refusal: 'adoption_ambiguous' });
   await offer(shop);
@@ -203,7 +203,7 @@ it('withdraws a permission without --prune, and a restore does not bring it back
   expect(await verdicts(shop, job)).toEqual(['allowed', 'forbidden']);
 });
 
-it('takes the value again after a restore from before the adoption', async () => {
+it('adopts the value again after a restore from before the adoption', async () => {
   await restoreAfter(() => offer(shop));
   expect(await offer(shop)).toEqual({ ...shop, verdict: 'undecided' });
   await acceptRestore(hub, operator);

@@ -78,7 +78,7 @@ it('proves every earlier size after two archives, and verifies only the complete
     expect(await searchAudit(hub, { order }, 1_000, 532)).toHaveLength(3);
 });
 
-it('ends before the given time, and keeps the last week from remote operators', async () => {
+it('archives only records before the given time, and none from the last week for a remote operator', async () => {
   const remote = { ...operator, authMethod: 'operator-token' };
   await append(9);
   await hub.wall.advance(8 * DAY_MS);

@@ -74,7 +74,7 @@ it.each([
   expect((await setup()).secrets).toMatchObject({ api: { used_by: ['pool:own'] } });
 });
 
-it('undoes no revocation at a restart, and brings no rule back with another file', async () => {
+it('does not undo a revocation at a restart, or restore a revoked JWT rule when the fleet file changes', async () => {
   await follow({ secrets: { api } });
   await setPool(hub, 'own', { jwt: null }, operator);
   await changeParticipants(hub, 'api', { remove: ['pool:own'] }, operator);
@@ -101,7 +101,7 @@ it('leaves a pool that an operator has added', async () => {
   expect((await setup()).pools?.['own']?.jwt?.issuer).toBe('https://other.example');
 });
 
-it('removes nothing, says so, and keeps its pool out of a prune', async () => {
+it('only reminds of entries that the file omits, and excludes the pool of the chart from a prune', async () => {
   await follow({ pools: { old: {} }, secrets: { api: { ...api, used_by: ['pool:own', 'pool:old'] } } });
   expect((await follow({ secrets: { api } })).reminders().join()).toMatch(/used_by\.pool:old.*--prune/);
   const admin = { ...operator, role: 'admin' } as const;
@@ -110,7 +110,7 @@ it('removes nothing, says so, and keeps its pool out of a prune', async () => {
   expect(changes.map(({ path }) => path.join('.')).sort()).toEqual(['pools.old', 'secrets.api.used_by.pool:old']);
 });
 
-it('keeps no outdated file to prune by', async () => {
+it('deletes its copy of the fleet file when the new file is invalid', async () => {
   const { fleetCopy } = chartPaths(hubPaths(dirname(hub.file)));
   await follow({ secrets: { api } });
   expect(existsSync(fleetCopy)).toBe(true);

@@ -63,7 +63,7 @@ const statesOf = (row?: Pick<CompromiseAnswer, 'items'>) =>
 const states = async () => statesOf((await listOpenCompromises(hub))[0]);
 const NOTHING = { evicted: [], revokedPoolTokens: [], revokedJoinTokens: [], rotated: [] };
 
-it('closes the way in and rotates, as the dry run says, and changes nothing when repeated', async () => {
+it('revokes the pool token and rotates, as the dry run predicts, and changes nothing when repeated', async () => {
   const before = await auditOf(hub);
   const plan = await report({ dryRun: true });
   expect(await auditOf(hub)).toEqual(before);
@@ -103,7 +103,7 @@ it('rotates nothing until each host that joined since is trusted or evicted, als
 it.each([
   [null, undefined, 'done'],
   [HOUR_MS, ['api'], 'rotation_running'],
-])('a removal names a rotation only if it is in the way (deadline in %s ms)', async (inMs, named, code) => {
+])('a removal lists a rotation only if it prevents a new one (deadline in %s ms)', async (inMs, named, code) => {
   await rotateSecret(hub, { secret: 'api', deadlineMs: inMs && hub.clock.now() + inMs });
   const { rotatingSecrets } = await removeHost(hub, 'web-2', operator);
   const start = rotateSecret(hub, { secret: 'api', reason: 'leak', deadlineMs: hub.clock.now() + DAY_MS });
@@ -129,7 +129,7 @@ it('rotates again when a trusted host turns out to be the intruder', async () =>
   expect((await report({ evict: ['web-3'] })).changes).toEqual(NOTHING);
 });
 
-it('lists an expired host, and takes its way back unless it is trusted', async () => {
+it('lists an expired host, and prevents its return unless it is trusted', async () => {
   const healthy = await join('web-3');
   const intruder = await join('web-4');
   await runFor(hub, 2 * EXPIRE_AFTER_MS, () => Promise.all([older.heartbeat(hub), stolen.heartbeat(hub)]));
@@ -192,7 +192,7 @@ it.each<[string, () => Promise<unknown>]>([
   expect((await report()).changes).toEqual(NOTHING);
 });
 
-it('ends a rotation that is switching in half the time, unless it is paused, and then starts its own', async () => {
+it('gives a switching rotation half the window to finish, unless it is paused, and then starts a leak rotation', async () => {
   const running = await rotateSecret(hub, { secret: 'api' });
   await commitChange(hub, (tx) => updateRotation(tx, hub.vault, { ...running, phase: 'switch' }, 'accept'));
   await pauseRotation(hub, 'api', 'lunch', operator);
@@ -276,7 +276,7 @@ it('waits for the login and the move of an issuer, and shows why its secret cann
   });
 });
 
-it('ends the master key before it rotates tokens', async () => {
+it('retires the old master key before it rotates tokens', async () => {
   await addExisting(hub, 'old');
   await changeParticipants(hub, 'api', { add: ['old'] }, operator);
   expect(statesOf(await report({}, 'old'))).toEqual({ 'secret:master': 'running', 'secret:api': 'waiting' });
@@ -370,7 +370,7 @@ it('leaves pools alone that only match the id of a host without a recorded join'
   ]);
 });
 
-it('keeps a pool token that ended the others after the host was locked out', async () => {
+it('keeps a pool token that revoked the earlier ones after the host was locked out', async () => {
   await evictHost(hub, 'web-2', false, operator);
   await hub.wall.advance(1_000);
   await issuePoolToken(hub, 'web', {}, operator);

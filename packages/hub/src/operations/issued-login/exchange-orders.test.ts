@@ -46,7 +46,7 @@ beforeEach(async () => {
 
 afterEach(() => hub.close());
 
-it('takes a value only when asked, from the chosen host, under the key of the current order', async () => {
+it('accepts only a requested value, from the chosen host, under the key of the current desired state', async () => {
   const earlier = await fetchOrder();
   await request();
   const current = await fetchOrder();
@@ -64,7 +64,7 @@ it('takes a value only when asked, from the chosen host, under the key of the cu
   expect((await auditOf(hub)).join()).toMatch(/issuer\.set.*issuer\.asked.*rotation\.started.*issuer\.created/);
 });
 
-it('binds an order to the host key, the hub key, the secret and the nonce', async () => {
+it('binds the desired state to the host key, the hub key, the secret and the nonce', async () => {
   await expect(fetchOrder({ nonce: 'B'.repeat(22) })).rejects.toThrow();
   await expect(fetchOrder({ secret: 'other' })).rejects.toThrow();
   await expect(fetchOrder({}, { hostKeys: [web.key] })).rejects.toThrow();
@@ -72,7 +72,7 @@ it('binds an order to the host key, the hub key, the secret and the nonce', asyn
   expect((await fetchOrder()).order.versions).toHaveLength(1);
 });
 
-it('names old agents, and refuses a bad start, before it asks the issuer', async () => {
+it('lists agents that are too old, and refuses an invalid start, before it asks the issuer', async () => {
   await web.heartbeat(hub, { body: { agent: { version: '0.2.0' } } });
   const refusal = { code: 'agents_too_old', details: { hosts: ['web-1'] } };
   await expect(request()).rejects.toMatchObject(refusal);

@@ -93,7 +93,7 @@ it('refuses a use under which a schedule could not run', async () => {
   expect(await declare({ use: 'fixed' })).not.toHaveProperty('lifetime');
 });
 
-it('keeps issuers and the master key apart from keys', async () => {
+it('refuses to declare the master key or a secret with an issuer as a signing key', async () => {
   await add(SIGNS);
   const issue = () => setIssuer(hub, 'app', { host: 'agent-7' }, operator);
   expect(await codeOf(declareSecret(hub, 'master', SIGNS, operator))).toBe('declaration_unsupported');
@@ -183,7 +183,7 @@ it('waits until no replica of an older release runs', async () => {
 });
 
 it.each<DeclareBody>([{ use: 'fixed' }, { expires: 'never' }])(
-  'takes no short value with %j as a login',
+  'does not authenticate callers with a short value that is declared with %j',
   async (body) => {
     await add({ weak: true }, 'salt');
     expect(await probeHub(hub, 'salt')).toBe('accepted');

@@ -168,7 +168,7 @@ it.each([
 it.each([
   ['switch', true, [4, 3, 3]],
   ['reverting', false, [3, 3, 3]],
-])('resumes the rotation of a key in %s, so that no timer ends a version', async (phase, hasSwitched, sends) => {
+])('resumes the rotation of a key in %s, so that no version expires', async (phase, hasSwitched, sends) => {
   const next = { version: 4, token: 'the-key-of-the-rotation-that-was-lost' };
   await declareSecret(hub, 'fleet', { use: 'encrypts', list: 'comma' }, operator);
   await report([a, b, c], lost, next);
@@ -182,7 +182,7 @@ it.each([
   expect(hub.secrets.accepts('fleet').toSorted((x, y) => x - y)).toEqual([3, 4]);
 });
 
-it('advises no --overwrite for an encryption key that too few hosts got, but a way that keeps it', async () => {
+it('advises suspending hosts instead of --overwrite for an encryption key that too few hosts received', async () => {
   const next = { version: 2, token: 'the-key-of-the-rotation-that-was-lost' };
   const first = { version: 1, token: OLD_TOKEN };
   await declareSecret(hub, 'fleet', { use: 'encrypts', list: 'comma' }, operator);

@@ -65,7 +65,7 @@ async function stateOfRoot(): Promise<string | undefined> {
   return (await containHost(hub, 'a', {}, operator)).items.find(({ id }) => id === 'root:restored')?.state;
 }
 
-it.each([true, false])('revokes what a host has shown; after the acceptance: %s', async (accepts) => {
+it.each([true, false])('revokes recovered certificates; restore already accepted: %s', async (accepts) => {
   const held = [await issue(a, 'listener'), await issue(a, 'caller'), await issue(a, 'service/api')];
   await restore({ accepts });
   await show(a, ...held, ...held);

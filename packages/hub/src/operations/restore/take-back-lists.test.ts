@@ -80,7 +80,7 @@ const isInCrl = (lists: Lists, serial: string): boolean =>
   issuersOf(lists).some(({ crl }) => readCrlSerials(Buffer.from(crl, 'base64url'))(serial));
 const statusOf = async (id: string): Promise<string | undefined> => (await findHost(hub.db, hub.vault, id))?.status;
 
-it.each([false, true])('takes back a ban and its certificate; trust record: %s', async (keepsRecord) => {
+it.each([false, true])('recovers a ban and its certificate; trust record: %s', async (keepsRecord) => {
   const serial = await issue(b);
   await evictHost(hub, 'b', true, operator);
   const held = await beat(a);
@@ -290,7 +290,7 @@ it('suspends and names hosts that joined with a revoked pool token before any ho
   expect(await requests()).toEqual([]);
 });
 
-it.each([false, true])('asks again for a report that the restore has lost; trust record: %s', async (keepsRecord) => {
+it.each([false, true])('asks operators to repeat a lost compromise report; trust record: %s', async (keepsRecord) => {
   await evictHost(hub, 'b', true, operator);
   await beat(a);
   backUp();
@@ -312,7 +312,7 @@ it.each([false, true])('asks again for a report that the restore has lost; trust
   expect([await requests(), await statusOf('web-1')]).toEqual([[], 'evicted']);
 });
 
-it('takes a report about a pool host that the restore has lost', async () => {
+it('accepts a compromise report about a pool host that the restore has lost', async () => {
   const stolen = await joinWith(hub, poolToken, 'web-1');
   await restore();
   expect(await codeOf(containHost(hub, 'db-1', {}, operator))).toBe('host_unknown');
@@ -324,7 +324,7 @@ it('takes a report about a pool host that the restore has lost', async () => {
   expect(await codeOf(recover(hub, stolen))).toBe('challenge_unopenable');
 });
 
-it('takes back lockouts that a lost hub key has signed, but not those of a key that it has replaced', async () => {
+it('recovers lockouts that a lost hub key has signed, but not those of a key that it has replaced', async () => {
   const rotateTo = async (serial: number): Promise<void> => {
     await createHubKeys(hub, operator);
     await activateHubKeys(hub, signPending(hub, serial), operator);
