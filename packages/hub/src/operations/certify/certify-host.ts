@@ -143,7 +143,7 @@ function createQueue(hub: Caches): (call: ProvenCall) => Promise<Chain> {
 async function signAll(hub: Caches, calls: readonly ProvenCall[]): Promise<SignedCall[]> {
   const ids = calls.map(({ id }) => id);
   const hosts = await findHosts(hub.db, hub.vault, ids);
-  // Another replica may have switched to the next authority. If the stored one is damaged, the loaded one keeps signing.
+  // Another replica may have switched to the next authority. If the stored one is damaged, the loaded one signs.
   await hub.authorities.catchUp().catch(asOutcome);
   const refused = new Map<ProvenCall, RollcallError>();
   const requests = new Map<ProvenCall, HostCertificateRequest>();

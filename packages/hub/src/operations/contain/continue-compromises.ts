@@ -84,8 +84,8 @@ export function listDueSecrets(compromise: Compromise, facts: Facts): SecretItem
 }
 
 /**
- * Starts the secret's rotation or gives it an earlier deadline, and returns the updated checklist. It decides again under
- * the write lock, because another replica may have acted.
+ * Starts the secret's rotation or gives it an earlier deadline, and returns the updated checklist. It decides again
+ * under the write lock, because another replica may have acted.
  */
 async function rotate(
   hub: Deps,
