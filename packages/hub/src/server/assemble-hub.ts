@@ -1,4 +1,8 @@
-/** Creates a hub from its database and its ports. The process and the simulator share this code. */
+/**
+ * Builds the `Hub` object, which contains all of the hub's in-memory state, from its database and its ports (the clock,
+ * randomness, file access and other dependencies that tests can replace). The real process and the simulator share this
+ * code. It opens no listener and starts no background job.
+ */
 
 import { decodeBase64url } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
@@ -76,7 +80,7 @@ export interface HubPorts {
   readonly verifyCsr?: Hub['verifyCsr'];
   readonly runChallengeJob?: RunChallengeJob | undefined;
   readonly log: Log;
-  /** Runs the job for rotations now. */
+  /** Wakes the rotation job, so that it runs without waiting for its interval. */
   readonly nudgeRotation: () => void;
   /** Probes verifiers of shared tokens. */
   readonly ask: AskVerifier;
@@ -88,6 +92,10 @@ export interface HubPorts {
   readonly kms?: KmsSigners | undefined;
 }
 
+/**
+ * Loads the hub's state from an initialized database, and returns the hub with its server certificate. Throws
+ * `store_unreadable` if an essential row is damaged. A damaged secret is only logged.
+ */
 export async function assembleHub(
   db: Db,
   options: AssembleOptions,
@@ -109,7 +117,7 @@ export async function assembleHub(
   const clock = await createHubClock(db, vault, machineClock);
   const { replicaName: name, isExclusive } = options;
   const replicas = await createReplicas({ db, vault, clock, random, log, name, isExclusive });
-  // Created first, because the trust record may refuse what the database accepts.
+  // Create this before the caches, because the trust record may reject what a restored database accepts.
   const trust = await createTrustKeeper({ db, vault, clock, log, random, storage: trustStorage });
   const authorities = await createLiveAuthorities({ db, vault, trust, kms });
   const keys = createLiveHubKeys(await loadHubKeys({ db, vault, clock }, trust.record));
@@ -230,8 +238,8 @@ export async function assembleHub(
 }
 
 /**
- * The address in join tokens and in the hub-root file: where the hub listens, or the address from `hub init` if the hub
- * listens on all addresses.
+ * Returns the address for join tokens and the hub-root file: the address on which the hub listens, or the address from
+ * `hub init` if the hub listens on all addresses.
  */
 function addressForHosts(given: string | undefined, stored: string): ListenAddress {
   const listenAt = parseListenAddress(given ?? stored);

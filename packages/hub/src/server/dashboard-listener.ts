@@ -1,4 +1,7 @@
-/** The listener for browsers: the page of the dashboard, sign-in, and the operator API for sessions. */
+/**
+ * The hub's HTTP server for browsers. It serves the dashboard's static files, the sign-in routes, and the operator API,
+ * which it authenticates with browser sessions instead of operator tokens.
+ */
 
 import { isIP } from 'node:net';
 import { extname } from 'node:path';
@@ -20,7 +23,6 @@ import type { HubStatus } from '../monitoring/health/hub-status.ts';
 import type { SelfChecks } from '../monitoring/health/self-checks.ts';
 import { registerOperatorApi } from './operator-listener.ts';
 
-/** Serves the built files of the dashboard from memory. A request can name only a key of that map, never a path. */
 const mediaTypes: Readonly<Record<string, string>> = {
   '.html': 'text/html; charset=utf-8',
   '.js': 'text/javascript; charset=utf-8',
@@ -28,6 +30,10 @@ const mediaTypes: Readonly<Record<string, string>> = {
   '.svg': 'image/svg+xml',
 };
 
+/**
+ * Serves the dashboard's built files from memory. A request can select only a key of `files`, never a path on disk. The
+ * route responds with `not_found` for any other name.
+ */
 export function registerPage(app: FastifyInstance, files: PageFiles): void {
   const compressed = new Map([...files].map(([name, bytes]) => [name, gzipSync(bytes)]));
   app.get<{ Params: { '*': string } }>('/*', { config: { auth: 'public' } }, async ({ params, headers }, reply) => {
@@ -47,7 +53,7 @@ export interface DashboardParts {
   readonly files: PageFiles;
   /** The `https://` origin that browsers use. Without one, the listener serves only requests for loopback. */
   readonly origin?: string | undefined;
-  /** Addresses and networks whose `X-Forwarded-For` decides `request.ip`. */
+  /** The addresses and networks of proxies whose `X-Forwarded-For` header is trusted to give the client's address. */
   readonly trustedProxies?: readonly string[] | undefined;
   readonly tls?: ServerTls | undefined;
   readonly oidc?: OidcSignIn | undefined;
@@ -79,6 +85,10 @@ const securityHeaders = new Map([
   ['strict-transport-security', 'max-age=31536000'],
 ]);
 
+/**
+ * Creates the dashboard's server, which does not listen yet. It adds security headers to every response, rejects
+ * requests for or from a foreign origin with `origin_refused`, and limits connections and anonymous requests.
+ */
 export function createDashboardListener(
   hub: Hub,
   { files, origin, trustedProxies, tls, oidc }: DashboardParts,
@@ -107,7 +117,7 @@ export function createDashboardListener(
   const limitAnonymous = createAnonymousLimit(dashboardRates);
   app.decorateRequest('dashboardOrigin', '');
   app.addHook('onRequest', async (request, reply) => {
-    // On the raw response, because event streams bypass Fastify's reply.
+    // Set the headers on the raw response, because event streams bypass Fastify's reply.
     reply.raw.setHeaders(securityHeaders);
     const forwarded = request.raw.headers['x-forwarded-for'];
     if (typeof forwarded === 'string') request.raw.headers['x-forwarded-for'] = forwardedAddresses(forwarded).join(',');
@@ -116,7 +126,7 @@ export function createDashboardListener(
     const own = decideOrigin(origin, request.headers);
     if (own === undefined) throw new RollcallError('origin_refused');
     request.dashboardOrigin = own;
-    // Routes for sessions have their limit in `createSessionAuth`.
+    // Routes that require a session are rate-limited in `createSessionAuth` instead.
     const { auth } = request.routeOptions.config;
     if (auth === undefined || auth === 'public' || auth === 'self-proving')
       limitAnonymous(request.ip, '', clock.monotonic());

@@ -1,4 +1,8 @@
-/** The listener for hosts, with TLS 1.3. It authenticates a heartbeat before it reads the body. */
+/**
+ * The hub's HTTPS server for agents, with TLS 1.3. It serves heartbeats, joins, key challenges and release downloads,
+ * as well as public routes such as the health checks and the trust bundle. Heartbeats bypass Fastify's routing, and are
+ * authenticated before their body is read.
+ */
 
 import type { Server } from 'node:http';
 import { createServer } from 'node:https';
@@ -24,16 +28,20 @@ import { registerJoin } from '../operations/join/routes.ts';
 import { registerChallenges } from '../operations/recover/routes.ts';
 import { ownerOf } from '../secrets/evidence/record-uses.ts';
 
-/** How many heartbeats the hub handles step by step together. A larger group no longer fits the processor's cache. */
+/**
+ * How many heartbeats the hub processes as a group, running each step for all of them before the next step. A larger
+ * group would not fit in the processor's cache.
+ */
 const HEARTBEATS_PER_GROUP = 64;
 
 export interface FleetTls {
-  /** PEM, leaf first. */
+  /** The certificate chain in PEM, leaf first. */
   readonly certificate: string;
-  /** PEM. */
+  /** The private key in PEM. */
   readonly key: string;
 }
 
+/** Creates the server for agents, with its routes and connection limits. The server does not listen yet. */
 export function createFleetListener(hub: Hub, tls: FleetTls, checks: SelfChecks, version: string): FastifyInstance {
   const receiveHeartbeat = createHeartbeatEndpoint(hub, () => compileBody(app, routes.heartbeat));
   const afterReads = createAfterReads(HEARTBEATS_PER_GROUP);
@@ -92,7 +100,8 @@ export function createFleetListener(hub: Hub, tls: FleetTls, checks: SelfChecks,
     return { status: canAuthenticate ? 'ok' : 'unavailable' };
   });
   register(app, routes.ready, async (_call, reply) => {
-    // In a network partition, each check waits for a database timeout. A load balancer needs the answer sooner.
+    // A replica that is not in sync reports that without running the checks. In a network partition, each check would
+    // wait for a database timeout, and a load balancer needs the response sooner.
     const isSilent = hub.replicas.others().length > 0 && !hub.replicas.isCurrent();
     const isReady = !isSilent && (await checks()).every((check) => check.ok || check.isWarning === true);
     reply.code(isReady ? 200 : 503);
@@ -102,7 +111,7 @@ export function createFleetListener(hub: Hub, tls: FleetTls, checks: SelfChecks,
   return app;
 }
 
-/** Uses the same compiler as for the bodies of all other routes. */
+/** Returns the validator for a route's body, built with the same compiler as those of all other routes. */
 function compileBody(app: FastifyInstance, route: Route): BodyCheck {
   const { validatorCompiler } = app;
   if (validatorCompiler === undefined) throw new TypeError('the fleet listener is not ready yet');

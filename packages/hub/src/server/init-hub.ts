@@ -1,4 +1,9 @@
-/** `hub init`: creates a hub with its key-encryption key, hub root, hub key and certificate authority. */
+/**
+ * Implements `hub init`, which creates a hub's data directory, database and keys:
+ * - the key-encryption key, which encrypts the secrets in the database;
+ * - the hub root, an offline key that certifies the hub key, with which the hub signs its messages;
+ * - the certificate authority, whose root is also kept offline.
+ */
 
 import { resolve } from 'node:path';
 import { encodeBase64url, utf8 } from '@rollcall/core/bytes';
@@ -29,7 +34,7 @@ export interface InitOptions extends DatabaseOptions {
   /** The address at which agents reach the hub. */
   readonly listen?: string | undefined;
   readonly trustDomain?: string | undefined;
-  /** Outside the data directory. */
+  /** The path of the key-encryption key's file, which must be outside the data directory. */
   readonly kekFile?: string | undefined;
   /** The key-encryption key exists already, for example in a mounted Secret. */
   readonly hasKek?: boolean | undefined;
@@ -39,21 +44,21 @@ export interface InitOptions extends DatabaseOptions {
   readonly kms?: string | undefined;
   /** Where to write the private hub root. Next to the data directory by default. */
   readonly rootKeyFile?: string | undefined;
-  /** In the data directory by default. */
+  /** The path of the trust record, in the data directory by default. */
   readonly trustRecord?: string | undefined;
 }
 
 export interface InitResult {
   readonly dir: string;
   readonly kekFile: string;
-  /** This file is public. Hosts that existed before Rollcall need it, over a trusted channel. */
+  /** The path of the public hub root. Hosts that existed before Rollcall must receive it over a trusted channel. */
   readonly hubRootFile: string;
   readonly hubRoot: HubRootFileJson;
   /** The private hub root. The operator must move it off this machine. */
   readonly offlineKeyFile: string;
   /** The key and certificate of the certificate root. This file must leave the machine too. */
   readonly certificateRootFile: string;
-  /** Only with a KMS. This file must leave the machine too. */
+  /** The recovery key, which is created only with a KMS. This file must leave the machine too. */
   readonly recoveryKeyFile?: string;
   readonly operatorSocket: string;
   readonly listen: string;
@@ -68,6 +73,14 @@ export interface InitPorts {
 const NOT_REACHABLE =
   'Specify the address that hosts use to connect to the hub. To listen on all interfaces, run `rollcall hub start --listen 0.0.0.0:7443`.';
 
+/**
+ * Creates a new hub, and returns the paths of its files. Does not start the hub. `listen` defaults to `127.0.0.1:7443`,
+ * and `trustDomain` to `rollcall.internal`.
+ *
+ * Throws `hub_exists` if one of the files or an initialized database already exists, `malformed_address` for a wildcard
+ * address, `key_in_git_work_tree` if a key file would be inside a Git repository, `config_invalid` if two files have
+ * the same path, and the errors of `assertStartable`.
+ */
 export async function initHub(options: InitOptions, ports: InitPorts): Promise<InitResult> {
   const { clock, random } = ports;
   const paths = hubPaths(options.dir, options.kekFile, options.trustRecord);
@@ -148,7 +161,10 @@ export async function initHub(options: InitOptions, ports: InitPorts): Promise<I
   };
 }
 
-/** Makes the checks of `hub start` before anything is created. */
+/**
+ * Runs the checks of `hub start` before anything is created. Throws if the paths are not a valid configuration, if the
+ * data directory is not a directory (`file_unwritable`), or if the socket's path is too long (`socket_path_too_long`).
+ */
 function assertStartable({ dir, kek, trustRecord, operatorSocket: path }: HubPaths): void {
   readHubConfig(undefined, {}, { dir, 'kek-file': kek, 'trust-record': trustRecord });
   const found = readFileInfo(dir);

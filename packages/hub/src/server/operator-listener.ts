@@ -1,4 +1,7 @@
-/** The listeners for operators: a Unix socket that is protected by its file mode, and optionally TCP with tokens. */
+/**
+ * The hub's servers for operators: a Unix socket that is protected by its file mode, and optionally an HTTPS port that
+ * requires operator tokens. Both serve the operator API, which the dashboard's server also registers.
+ */
 
 import { limits } from '@rollcall/core/limits';
 import { type ConnectionLimit, createOpenApi, limitConnections, routes } from '@rollcall/protocol';
@@ -43,6 +46,7 @@ import { FleetView } from '../operations/show-fleet/fleet-view.ts';
 import { registerVerifierRoutes } from '../secrets/probes/change-verifiers.ts';
 import type { FleetTls } from './fleet-listener.ts';
 
+/** Creates the server for the Unix socket, which requires no token. The server does not listen yet. */
 export function createOperatorSocket(hub: Hub, checks: SelfChecks, status: HubStatus): FastifyInstance {
   const app = Fastify({
     ...fastifyOptions,
@@ -54,6 +58,7 @@ export function createOperatorSocket(hub: Hub, checks: SelfChecks, status: HubSt
   return registerOperatorApi(app, identifyBySocket, hub, checks, status, undefined, acceptingOldScripts);
 }
 
+/** Creates the HTTPS server for operator tokens, with its connection limits. The server does not listen yet. */
 export function createOperatorTcp(hub: Hub, tls: FleetTls, checks: SelfChecks, status: HubStatus): FastifyInstance {
   const app = Fastify({
     ...fastifyOptions,
@@ -82,6 +87,10 @@ export function createOperatorTcp(hub: Hub, tls: FleetTls, checks: SelfChecks, s
   );
 }
 
+/**
+ * Registers all operator routes on `app`, and returns `app`. `identify` authenticates each request. `limit` is told
+ * about the connections of event streams, and `adapt` can add support for the requests of older scripts.
+ */
 export function registerOperatorApi(
   app: FastifyInstance,
   identify: Identify,
@@ -92,7 +101,7 @@ export function registerOperatorApi(
   adapt: typeof acceptingOldScripts = (on) => on,
 ): FastifyInstance {
   prepare(app, hub.log);
-  // Operators ask about the whole fleet, so after a start they wait for all hosts.
+  // Operator requests concern the whole fleet, so after a start they wait until all hosts are loaded.
   app.addHook('preHandler', () => hub.registry.loadAll());
   const on = adapt(createOperatorRegister(app, identify, hub), app, hub);
   let document: ReturnType<typeof createOpenApi> | undefined;

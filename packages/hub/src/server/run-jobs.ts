@@ -1,6 +1,15 @@
 /**
- * The background jobs of the hub. They write liveness and time, reload secrets and the registry, renew certificates,
- * advance rotations, and probe verifiers.
+ * Runs the hub's background jobs. Each job is an independent loop, and a failed round is retried with backoff.
+ * - `liveness` writes the hosts' liveness, evidence, scan results and the hub's time, and expires leases and pool
+ *   hosts.
+ * - `updates`, `secrets` and `registry` load changes from the database into memory.
+ * - `certificate` renews the hub's server certificate.
+ * - `rotation` advances rotations and starts scheduled ones, but only on the leader among the hub's replicas.
+ * - `probes` collects evidence for rotations, by probing verifiers and requesting scans.
+ * - `revocations` updates the revocation lists.
+ * - `wakeups` asks agents to send a heartbeat immediately.
+ * - `replica` synchronizes this replica with the others.
+ * - `audit` signs checkpoints of the audit log.
  */
 
 import { limits } from '@rollcall/core/limits';
@@ -21,24 +30,29 @@ import { tendPools } from '../operations/turnover/expire-hosts.ts';
 import { recordLaterTests } from '../secrets/shared-tokens/test-old-values.ts';
 import { describeJobFailure } from './job-failure.ts';
 
-/** Hub time is stored at least this often: well below `limits.clockJumpMs`, or an ordinary restart would look like a jump. */
+/**
+ * The hub's time is stored at least this often. This must be well below `limits.clockJumpMs`, or an ordinary restart
+ * would look like a jump of the clock.
+ */
 const HUB_TIME_STORED_MS = 60_000;
 const REVOCATIONS_PAUSE_MS = 100;
 export const LIVENESS_FLUSH_MS = 1_000;
-/** Shorter than `limits.jobSilentMs`. */
+/** Must be shorter than `limits.jobSilentMs`, or the certificate job would be reported as stopped. */
 const CERTIFICATE_CHECK_MS = 30_000;
 
 export interface Jobs {
-  /** Runs the rotation and probe jobs without waiting for their next interval. */
+  /** Runs the rotation, probe and revocation jobs without waiting for their next interval. */
   nudge(): void;
   /**
-   * Whether all jobs have completed a round recently. The probe job does not count, because its duration depends on
-   * hosts.
+   * Returns whether the jobs have completed a round recently. The probe, revocation and wake-up jobs do not count. The
+   * duration of the probe job, for example, depends on hosts.
    */
   areAlive(): boolean;
   /** The state of each job, for metrics. */
   states(): readonly JobState[];
-  /** Stops the jobs after their current round and flushes liveness. */
+  /**
+   * Stops the jobs after their current round, and writes the liveness, evidence and scan results that are in memory.
+   */
   stop(): Promise<void>;
 }
 
@@ -59,6 +73,7 @@ export const jobNames = [
 ] as const;
 export type JobName = (typeof jobNames)[number];
 
+/** Starts all background jobs, and returns a handle to them. The revocation job waits until `isListening` is true. */
 export function runJobs(
   hub: Hub,
   clock: Clock,
@@ -85,7 +100,7 @@ export function runJobs(
     await hub.liveness.catchUp();
     return hub.replicas.others().length === 0 ? limits.storePollMs : LIVENESS_FLUSH_MS;
   });
-  // Stays set, because a replica may write just before it stops.
+  // This stays true after the other replicas are gone, because a replica may write just before it stops.
   let hadReplicas = false;
   // This also recovers the hub after the database could not be read.
   const secrets = loop(hub, clock, 'secrets', async () => {
@@ -96,7 +111,7 @@ export function runJobs(
   });
   const registry = loop(hub, clock, 'registry', async () => {
     await hub.registry.catchUp();
-    // Saves changes that no operator waits for, such as joins.
+    // Save trust changes that no operator request waits for, such as joins.
     if (!sync.isQuiet || hub.trust.writeFailure !== null) await hub.trust.save();
     await hub.trust.repairFile();
     if (hub.registry.isLoaded) return limits.storePollMs;
@@ -117,7 +132,7 @@ export function runJobs(
     if (wasQuiet && !sync.isQuiet) nudge();
     return hub.replicas.others().length === 0 ? limits.replicaRenewMs : limits.replicaSyncMs;
   });
-  /** Rotations stop while the database may be an older copy. */
+  /** Rotations do not advance while the database may be an older copy, as after a restore that is not accepted yet. */
   const mayAdvance = () => hub.registry.isLoaded && hub.trust.problem === null;
   let schedulesCheckedAt = clock.monotonic();
   const startRotations = async (fence: Fence): Promise<void> => {
@@ -152,12 +167,12 @@ export function runJobs(
   const wakeups = loop(hub, clock, 'wakeups', () => hub.wakeups.send());
   hub.wakeups.onDue = wakeups.wake;
   const revocations = loop(hub, clock, 'revocations', async () => {
-    // The first list is a write, and a start that fails must change nothing.
+    // Wait for the listeners, because the first revocation list is a write, and a failed start must change nothing.
     if (!isListening()) return REVOCATIONS_PAUSE_MS;
     await hub.names.catchUp();
     await hub.revocations.update();
     hub.wakeups.check();
-    // Heartbeats can nudge this job all the time.
+    // Pause in any case, because heartbeats can wake this job continuously.
     await clock.sleep(REVOCATIONS_PAUSE_MS, stopping.signal);
     return sync.isQuiet || (hub.replicas.others().length === 0 && hub.revocations.list.isCrlCurrent)
       ? limits.storePollMs
@@ -168,11 +183,11 @@ export function runJobs(
     rotation.wake();
     probes.wake();
   }
-  const own = [liveness, updates, secrets, registry, renewal, replica, rotation, audit];
-  const loops = [...own, revocations, probes, wakeups];
+  const monitored = [liveness, updates, secrets, registry, renewal, replica, rotation, audit];
+  const loops = [...monitored, revocations, probes, wakeups];
   return {
     nudge,
-    areAlive: () => own.every((job) => clock.monotonic() - job.lastRoundAt() < limits.jobSilentMs),
+    areAlive: () => monitored.every((job) => clock.monotonic() - job.lastRoundAt() < limits.jobSilentMs),
     states: () => loops.map((job) => job.state()),
     stop: async () => {
       stopping.abort();
@@ -195,7 +210,10 @@ interface Loop {
   stop(): Promise<void>;
 }
 
-/** `round` returns the delay before the next round. Failed rounds are logged and retried with backoff. */
+/**
+ * Starts a job that runs `round` repeatedly. `round` returns the delay before the next round, in milliseconds. Failed
+ * rounds are logged and retried with backoff.
+ */
 function loop(hub: Using<'wakeups'>, clock: Clock, name: JobName, round: () => Promise<number>): Loop {
   const durations = createHistogram(durationBounds);
   let lastRoundAt = clock.monotonic();

@@ -1,4 +1,8 @@
-/** Sends commands with a client of the AWS SDK, on the login that the process shares. */
+/**
+ * Sends commands to AWS KMS, Secrets Manager and STS through a client of the AWS SDK. It replaces the SDK's own
+ * credential lookup, transport and retries, so that calls share the process's login, have a deadline, never repeat a
+ * write that may have succeeded, and produce errors that contain no secret.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { HttpRequest } from '@smithy/core/protocols';
@@ -13,7 +17,10 @@ import { hostOf, sendAwsRequest } from './aws-transport.ts';
 import { type CallOptions, type Environment, endpointOf, unreachable, withDeadline } from './call-api.ts';
 import { keepLogin } from './cloud-login.ts';
 
-/** `action` is the name of the command in IAM policies, such as `Decrypt`. Rejects with a `PlatformError`. */
+/**
+ * Sends one command and returns its output, or rejects with a `PlatformError`. `action` is the name of the command in
+ * IAM policies, such as `Decrypt`.
+ */
 export type SendToAws = <Output>(action: string, command: SdkCommand<Output>, options?: CallOptions) => Promise<Output>;
 
 interface SdkCommand<Output> {
@@ -31,10 +38,11 @@ interface Login extends Pick<AwsSettings, 'variants' | 'ca'> {
 }
 
 const ENDPOINT_SUFFIXES = { kms: 'KMS', secretsmanager: 'SECRETS_MANAGER', sts: 'STS' } as const;
+/** The fields of a command that errors may quote. All other values are redacted. */
 const PUBLIC_FIELDS = ['KeyId', 'SecretId', 'Name', 'VersionId', 'VersionStage', 'SigningAlgorithm', 'Audience'];
 const RESETS = new Set<string | undefined>(['ECONNRESET', 'EPIPE']);
 
-/** One login for each region, because the SDK assumes roles at that region's STS. */
+/** Returns the shared login. There is one for each region, because the SDK assumes roles at that region's STS. */
 const loginOf = sharedSessions((environment, given) =>
   keepLogin<Login>('AWS', async () => {
     const settings = await readAwsSettings(environment);
@@ -44,7 +52,10 @@ const loginOf = sharedSessions((environment, given) =>
   }),
 );
 
-/** The caller imports `Client`, so that a process loads only the services that it uses. */
+/**
+ * Returns a function that sends commands to one AWS service. The caller imports the SDK's `Client` class, so that a
+ * process loads only the services that it uses. Without `region`, the environment or the AWS settings determine it.
+ */
 export function connectAws(
   service: keyof typeof ENDPOINT_SUFFIXES,
   Client: new (config: object) => SdkClient,
@@ -74,7 +85,7 @@ export function connectAws(
       const explain = (error: SdkError) => explainAwsAnswer(error, secrets, `${service}:${action}`);
       const send = (abortSignal: AbortSignal) => clientFor(login, endpoint).send(command as never, { abortSignal });
       try {
-        return (await withDeadline((signal) => repeat(send, explain, remaining, signal), remaining)) as Output;
+        return (await withDeadline((signal) => sendWithRetries(send, explain, remaining, signal), remaining)) as Output;
       } catch (error) {
         const { name, message } = error as Error;
         throw name === 'EndpointError' ? new PlatformError('misconfigured', message) : unreachable(peer, error);
@@ -86,20 +97,23 @@ export function connectAws(
 function configOf({ region, credentials, variants }: Login, endpoint: string | undefined): object {
   return {
     region,
-    // The SDK writes into this object.
+    // Copy the credentials, because the SDK modifies this object.
     credentials: { ...credentials },
-    // The SDK refuses to combine an endpoint with a variant.
+    // The SDK refuses to combine a custom endpoint with the FIPS or dual-stack variant.
     ...(endpoint ? { endpoint, useFipsEndpoint: false, useDualstackEndpoint: false } : variants),
     // A profile's `endpoint_url` often names another vendor's S3, which must not receive secrets.
     ignoreConfiguredEndpointUrls: true,
     defaultsMode: 'standard',
     retryMode: 'standard',
-    // The SDK would also repeat a write that may have had its effect.
+    // Disable the SDK's retries, because it would also repeat a write that may already have taken effect.
     maxAttempts: 1,
   };
 }
 
-async function repeat(
+/**
+ * Calls `send`, and retries failures for as long as `pauseMsAfter` allows. `explain` converts AWS's error responses.
+ */
+async function sendWithRetries(
   send: (signal: AbortSignal) => Promise<unknown>,
   explain: (error: SdkError) => PlatformError | undefined,
   { isHarmless = false }: CallOptions,
@@ -113,7 +127,7 @@ async function repeat(
       const answer = explain(thrown as SdkError);
       if (answer === undefined && !RESETS.has((thrown as PlatformError).type)) throw thrown;
       const kind = answer?.kind ?? 'unreachable';
-      // The client now signs with the time from the answer.
+      // The SDK has corrected its clock from the response, so a request that was denied for clock skew can succeed now.
       if (kind === 'denied' && $metadata?.clockSkewCorrected && attempt === 1) continue;
       const retryAfter = $response?.headers['retry-after'] ?? null;
       const pauseMs = pauseMsAfter({ attempt, kind, isHarmless, retryAfter }, Math.random());

@@ -1,4 +1,8 @@
-/** One JSON request to a platform: the deadline, retries, a redirect, and errors that contain no secret. */
+/**
+ * Sends one JSON request to the HTTP API of an external platform, such as a secret manager or a KMS. It applies a
+ * deadline, retries where that is safe, optionally follows a redirect, and reports failures as a `PlatformError` that
+ * contains no secret.
+ */
 import { addAbortListener } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { codeOf } from '../error-text.ts';
@@ -12,18 +16,23 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 
 export interface CallOptions {
   readonly signal?: AbortSignal | undefined;
-  /** Covers the search for credentials and all attempts. */
+  /** The time limit for finding credentials and for all attempts together, 15 seconds by default. */
   readonly timeoutMs?: number;
-  /** Sending the request twice does no harm, so it is repeated after a 5xx or a reset. By default, only a GET is. */
+  /**
+   * Whether sending the request twice does no harm, so that it can be retried after a 5xx status or a connection reset.
+   * By default, `callApi` assumes that only for a GET that does not stream.
+   */
   readonly isHarmless?: boolean;
 }
 
+/** Describes one platform's API. `Failure` is the body of its error responses. */
 export interface Api<Failure> {
   readonly name: string;
-  /** Follows one 307 or 308 with the same credentials, but never from HTTPS to HTTP. */
+  /** Whether to follow one 307 or 308 redirect with the same credentials. Never follows from HTTPS to HTTP. */
   readonly followsRedirect?: boolean;
   /** The headers and fields that errors may quote. All other values of a request are redacted. */
   readonly publicFields?: readonly string[];
+  /** Classifies an error response, and extracts its message. */
   explain(status: number, body: Failure): Explanation;
 }
 
@@ -46,7 +55,7 @@ interface ApiRequest {
 }
 
 interface Call {
-  /** A redirect changes it, so that an error names the server that failed. */
+  /** The current target. A redirect changes it, so that an error reports the server that actually failed. */
   readonly route: { url: string; isRedirected: boolean };
   readonly isHarmless: boolean;
   readonly signal: AbortSignal;
@@ -55,6 +64,11 @@ interface Call {
 const TIMEOUT_MS = 15_000;
 const RESETS = new Set(['ECONNRESET', 'EPIPE']);
 
+/**
+ * Sends the request, and returns the parsed JSON of a successful response, or `{}` for an empty body. Rejects with a
+ * `PlatformError`. Its kind comes from `api.explain` for an error response, and is `unreachable` after a network
+ * failure, a timeout or a cancellation.
+ */
 export async function callApi<Answer, Failure>(
   api: Api<Failure>,
   request: ApiRequest,
@@ -70,13 +84,16 @@ export async function callApi<Answer, Failure>(
   }
 }
 
-/** Rejects with the code `ETIMEDOUT` or `ECANCELED`, even if `work` ignores its signal. */
+/**
+ * Runs `work` with a time limit, and returns its result. Rejects with the code `ETIMEDOUT` when the time is up, or
+ * `ECANCELED` when the caller's signal aborts, even if `work` ignores the signal that it receives.
+ */
 export async function withDeadline<T>(
   work: (signal: AbortSignal) => Promise<T>,
   { signal: given, timeoutMs = TIMEOUT_MS }: CallOptions = {},
 ): Promise<T> {
   const ended = new AbortController();
-  // Credential libraries take no signal, so the deadline also has to win a race.
+  // Credential libraries accept no signal, so race the work against the deadline as well.
   const deadline = Promise.withResolvers<never>();
   const end = (code: string) => {
     deadline.reject(Object.assign(new Error(code), { code }));
@@ -92,14 +109,17 @@ export async function withDeadline<T>(
   }
 }
 
-/** The error for a call without an answer. It shows only codes, because a library's message may quote a secret. */
+/**
+ * Returns the error for a call that received no response, or `error` itself if that is already a `PlatformError`. It
+ * does not quote a library's message, which may contain a secret.
+ */
 export function unreachable(service: string, error: unknown): PlatformError {
   if (isPlatformError(error)) return error;
   const cause = error instanceof HopError ? error.message : codeOf(error);
   return new PlatformError('unreachable', `cannot reach ${service}: ${cause}`, (error as NodeJS.ErrnoException).code);
 }
 
-/** The error for an answer that reports a failure, without the strings in `secrets`. */
+/** Returns the error for a response that reports a failure, with the strings in `secrets` redacted. */
 export function answered(
   service: string,
   status: number,
@@ -115,6 +135,7 @@ export function answered(
   );
 }
 
+/** Returns the usual kind of failure for an HTTP error status. */
 export function kindOfStatus(status: number): PlatformFailure {
   if (status === 401 || status === 403) return 'denied';
   if (status === 404) return 'not_found';
@@ -123,7 +144,10 @@ export function kindOfStatus(status: number): PlatformFailure {
   return status >= 500 ? 'unreachable' : 'refused';
 }
 
-/** Returns the URL without a trailing slash. */
+/**
+ * Returns the origin and path of the URL `value`, without a trailing slash. Throws a `misconfigured` error that refers
+ * to `variable` unless the value is an HTTP or HTTPS URL.
+ */
 export function endpointOf(variable: string, value: string | undefined): string {
   const url = URL.parse(value ?? '');
   if (url === null || !/^https?:$/.test(url.protocol))
@@ -164,6 +188,7 @@ async function send<Answer, Failure>(api: Api<Failure>, request: ApiRequest, cal
   }
 }
 
+/** Fetches `route.url`, follows one redirect if the API allows that, and records the new URL in `route`. */
 async function fetchRouted(api: Api<never>, route: Call['route'], init: OutboundInit): Promise<Response> {
   const response = await outboundFetch(route.url, init);
   if (!api.followsRedirect || (response.status !== 307 && response.status !== 308)) return response;

@@ -1,4 +1,8 @@
-/** Turns the reports of an issuer into the evidence of a rotation. */
+/**
+ * Turns the reports of an issuer into evidence for a rotation. An issuer is the part of one agent that creates and
+ * disables the credentials of a database login or an API key. It also reports which versions the database or vendor
+ * accepts, and who uses them. The rotation code reads all this through the `Counterpart` interface.
+ */
 
 import { hasAnsweredCheck } from '@rollcall/core/internal/awaited-value';
 import type { PodNames } from '@rollcall/core/internal/callers';
@@ -26,6 +30,7 @@ import { isTooOld } from './check-start.ts';
 import { type IssuerRecord, isIssuerGone, showIssuer } from './issuer-record.ts';
 import { findLogins } from './old-passwords.ts';
 
+/** Returns the `Counterpart` for a secret with an issuer. It is a snapshot, based on the issuer's record `stored`. */
 export function issuerCounterpart(hub: Using<'evidence'>, secret: string, stored: IssuerRecord): Counterpart {
   const issuer = withNamedLogins(stored, hub.reports.podNames(secret));
   return {
@@ -39,7 +44,7 @@ export function issuerCounterpart(hub: Using<'evidence'>, secret: string, stored
         .map((use) => ({ ...use, host: null, verifier: issuerId(issuer.host) })),
     answer: (rotation) => answerOfIssuer(hub, issuer, rotation),
     findBlockers: (rotation, participants, excused) => issuerBlockers(hub, issuer, rotation, participants, excused),
-    // An operator has asked for the move of a detour with `secret enable`.
+    // A temporary move to the second login (`detour`) is urgent while `secret enable` is waiting for it.
     isUrgent: (db) =>
       issuer.oldPasswords?.detour !== undefined &&
       findLogins(hub, db, secret).then((logins) => logins !== undefined && findWaiting(logins) !== undefined),
@@ -47,7 +52,10 @@ export function issuerCounterpart(hub: Using<'evidence'>, secret: string, stored
   };
 }
 
-/** Do not store the result: the next report of the issuer is compared by address. */
+/**
+ * Returns the record with its callers identified by their pods, where those are known. Do not store the result, because
+ * the issuer's next report is compared with the record by address.
+ */
 function withNamedLogins(issuer: IssuerRecord, pods: PodNames): IssuerRecord {
   if (issuer.evidence?.usage === undefined || pods.stamp === '') return issuer;
   const { usage } = issuer.evidence;
@@ -55,7 +63,11 @@ function withNamedLogins(issuer: IssuerRecord, pods: PodNames): IssuerRecord {
   return { ...issuer, evidence: { ...issuer.evidence, usage: { ...usage, callers } } };
 }
 
-/** The issuer is a service, so its gaps and callers are planned, shown and accepted like those of any other. */
+/**
+ * Returns the issuer as a participant, and its callers without an open connection whose last login used the retiring
+ * version. The issuer takes part as a service, so its gaps and callers are planned, shown and accepted like those of
+ * any other service.
+ */
 function observeIssuer(
   { host, evidence }: IssuerRecord,
   rotation: Rotation | null,
@@ -66,7 +78,7 @@ function observeIssuer(
   const isCurrent = running !== null && evidence?.rotation === running.id;
   const callers = isCurrent ? (usage?.callers ?? []).filter(({ version }) => version === retiringVersion(running)) : [];
   const sources = callers.map(({ address, userAgent, atMs }) => ({ address, userAgent, atMs, route: '', host: null }));
-  // Once the version is disabled, a test proves more than any usage data.
+  // Usage data matters only while both versions work. After that, a test of the disabled version proves more.
   const needsUsage = running === null || phases[running.phase].verifierAccepts.length === 2;
   const counts = { count: 0, uses: 0, lastUseMs: sources[0]?.atMs ?? null, forgottenMs: null };
   return {
@@ -74,7 +86,7 @@ function observeIssuer(
       {
         ...emptyParticipant(id),
         kind: 'service',
-        // `issuerBlockers` takes the place of the requirements for verifiers.
+        // `issuerBlockers` replaces the usual requirements for verifiers.
         verifies: false,
         probe: null,
         gaps: usage?.gaps.filter(({ code }) => needsUsage || code === 'sessions_unseen'),
@@ -98,6 +110,7 @@ function observeIssuer(
   };
 }
 
+/** Returns the callers whose last login used the version `wanted`, or that still have a connection open with it. */
 function callersAtIssuer({ host, evidence }: IssuerRecord, wanted: number): Caller[] {
   return (evidence?.usage?.callers ?? [])
     .filter(({ version, isLatest, open }) => version === wanted && (isLatest || open > 0))
@@ -111,7 +124,11 @@ function callersAtIssuer({ host, evidence }: IssuerRecord, wanted: number): Call
     }));
 }
 
-/** An issuer lists the new version as refused only after it has seen the old one work. */
+/**
+ * Returns the issuer's report in the form of a probe, which is `null` without a current report for this rotation. The
+ * old version counts as accepted, because an issuer lists the new version as refused only after it has seen the old one
+ * work.
+ */
 function answerOfIssuer(hub: Caches, issuer: IssuerRecord, rotation: Rotation): Answer {
   const who = issuerId(issuer.host);
   const { evidence } = issuer;
@@ -128,14 +145,15 @@ function issuerBlockers(
   excused: ReadonlySet<string>,
 ): Blocker[] {
   const policy = { ...timingOf(hub, rotation.secret), excused };
-  // The last report of an issuer that is gone counts for nothing.
+  // Ignore the last report of an issuer that is gone or offline.
   const blockers = isIssuerGone(hub, issuer)
     ? findIssuerBlockers(rotation, { host: issuer.host }, policy, hub.clock.now()).map(
         (one): Blocker => ({ ...one, code: 'issuer_gone' }),
       )
     : findIssuerBlockers(rotation, isOffline(hub, issuer) ? { host: issuer.host } : issuer, policy, hub.clock.now());
   if (!isRunning(rotation) || !hub.secrets.versions(rotation.secret).some(hasFields)) return blockers;
-  // A host may have joined since the start. Its search for copies would find nothing, and it gets no shaped value.
+  // A host with an old agent may have joined since the rotation started. Its scan for copies would find nothing, and it
+  // does not receive values that consist of several fields.
   const isOld = (id: string): boolean =>
     (rotation.phase === 'observe' && isTooOld(hub, id)) ||
     (['accept', 'switch', 'observe'].includes(rotation.phase) && wouldMisread(hub, id, rotation.secret));
@@ -164,6 +182,10 @@ function planIssuer(hub: Caches, secret: string, issuer: IssuerRecord, nowMs: nu
   };
 }
 
+/**
+ * Returns the original login and the number of passes (`legs`) for `rotation plan`. A rotation needs two passes if it
+ * moves programs to a temporary login and then back. Returns `undefined` if the issuer reports no original login.
+ */
 function planPasses(issuer: IssuerRecord, current: number): PlanAnswer['originalLogin'] {
   const original = issuer.evidence?.original;
   if (original === undefined) return undefined;
@@ -180,7 +202,10 @@ function predictIssuerBlockers(hub: Caches, issuer: IssuerRecord, sinceMs: numbe
   return place === undefined ? [] : [{ who, code: 'issuer_problem', place, sinceMs }];
 }
 
-/** A slow step can delay a report for minutes, but not the heartbeats. */
+/**
+ * Returns whether the issuer's host has stopped sending heartbeats. This shows an outage sooner than the issuer's
+ * reports do, because a slow step can delay those for minutes.
+ */
 function isOffline({ registry, clock }: Caches, { host }: IssuerRecord): boolean {
   const entry = registry.get(host);
   const nowMs = clock.monotonic();

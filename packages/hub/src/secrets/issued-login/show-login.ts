@@ -1,4 +1,7 @@
-/** What an issuer adds to the answers about a secret. Each function leaves a secret without an issuer as it is. */
+/**
+ * Adds details to the API responses about a secret that has an issuer (the part of an agent that creates and disables
+ * database or API credentials). For a secret without an issuer, each function changes nothing.
+ */
 import { describeDependent } from '@rollcall/core/internal/dependents';
 import { findDetourVersion, findEarlierPassword, findWaiting } from '@rollcall/core/internal/passes';
 import type { RefusedCallerRow, SecretRow } from '@rollcall/protocol';
@@ -12,7 +15,11 @@ import { findLogins } from './old-passwords.ts';
 
 type Deps = Pick<Hub, 'vault' | 'epoch' | 'secrets'>;
 
-/** A version that waits for its login counts as enabled, as does one that waits for the issuer. */
+/**
+ * Returns the fields that describe a temporary move (`detour`), or `{}` if there is none. In such a move, programs use
+ * the second login, so that `secret enable` can give the original login its old password again. A version that waits
+ * for the move is shown as enabled, like one that waits for the issuer.
+ */
 export async function showDetour(
   hub: Deps & Pick<Hub, 'clock'>,
   db: Db,
@@ -39,7 +46,10 @@ export async function showDetour(
   };
 }
 
-/** Marks the callers that may have an earlier password of their login. A refusal shows only the user, and not the password. */
+/**
+ * Marks the refused callers that may be using an earlier password of a login whose current version is valid. The
+ * database's refusal shows only the user name, and not which password was sent.
+ */
 export async function withEarlierPasswords(
   hub: Deps,
   db: Db,
@@ -56,7 +66,10 @@ export async function withEarlierPasswords(
   });
 }
 
-/** The issuer's own report does not show that its host is gone, or that an operator has retired it. */
+/**
+ * Corrects the issuer's problem from the list of dependents, because the issuer's own report cannot show that its host
+ * is gone, or that an operator has retired it.
+ */
 export function withIssuerHealth(secret: SecretRow, dependents: readonly DependentRow[]): SecretRow {
   const { issuer } = secret;
   if (issuer === undefined) return secret;
@@ -75,7 +88,11 @@ export interface StillValid {
   readonly versions: number[];
 }
 
-/** Deleting also undoes an import, so it must not end a login that programs use without Rollcall. */
+/**
+ * Returns the issuer's host and the versions that may still work, for a secret that is being deleted, or `undefined`
+ * without an issuer. Deleting a secret does not disable them: it also serves to undo an import, and so must not break a
+ * login that programs use without Rollcall.
+ */
 export async function findStillValid(hub: Basics, tx: Tx, name: string): Promise<StillValid | undefined> {
   const issuer = await findIssuer(hub, tx, name);
   if (issuer === undefined) return undefined;

@@ -1,6 +1,8 @@
 /**
- * Rotation of the master key. The hub is its only verifier, so no phase before `disable` can lock out a host, and none
- * waits for an operator. `disable` starts at the deadline, or with `rotation retire`.
+ * Implements the rotation of the master key, from which the tokens and keys of all hosts are derived. The hub is the
+ * key's only verifier and accepts both versions from the start, so no phase before `disable` can lock out a host, and
+ * none waits for an operator. One host (the canary) switches first, and then all others switch together. `disable`
+ * starts at the deadline, or with `rotation retire`.
  */
 
 import { encodeHex } from '@rollcall/core/bytes';
@@ -32,9 +34,13 @@ import type { MasterVersionRecord } from '../versions/master-versions.ts';
 import { createVersion, destroyVersion, MASTER, writeVersion } from '../versions/secrets.ts';
 import { type RotationView, viewRegistry, viewRotation } from './view.ts';
 
-/** In a large fleet, the canary's last heartbeat is about this many intervals old. Below 1 minus the jitter. */
+/**
+ * In a large fleet, the hub prefers a canary whose last heartbeat is about this many intervals old. The value must be
+ * below 1 minus the heartbeat jitter, so that the host's next heartbeat is still to come.
+ */
 const CANARY_AGE_INTERVALS = 0.87;
 
+/** The `Rotator` for the master key. See that interface for the contract of each method. */
 export const masterRotator: Rotator<RotationView> = {
   check: async (hub, db, latest, input) => (await checkStart(hub, db, latest, input)).decision.rotation,
 
@@ -81,7 +87,7 @@ export const masterRotator: Rotator<RotationView> = {
     if (after.phase === 'disable') await issueAssignments(hub, tx, MASTER, readableIdsOf(hosts));
   },
 
-  // Before the disable phase, hosts switch in batches.
+  // Reissue only in the disable phase. Before that, `planBatch` decides when each host switches.
   reissue: async (hub, tx, { rotation, hosts }, options) => {
     const active = hosts.filter(({ status }) => status === 'active');
     return rotation.phase === 'disable' && (await issueAssignments(hub, tx, MASTER, readableIdsOf(active), options));
@@ -120,7 +126,7 @@ async function checkStart(
   return { decision: decideStart(latest, request, sweep, hub.clock.read()), masterVersions, hosts };
 }
 
-/** Skips hosts with a damaged assignment. They appear as blockers until an operator rejoins them. */
+/** Returns the ids of the hosts, except those with a damaged assignment, which block until an operator rejoins them. */
 function readableIdsOf(hosts: readonly RegisteredHost[]): readonly string[] {
   return hosts.filter(({ unreadable }) => !unreadable.includes('assignment')).map(({ id }) => id);
 }

@@ -1,6 +1,7 @@
 /**
- * Builds the per-host views that rotations and first use need, from stored state and recent heartbeats. No host is
- * filtered out (the whole registry guarantee).
+ * Builds a snapshot of each host in the registry, from its stored state and its recent heartbeats. Rotations use these
+ * snapshots to find blockers, and trust on first use needs them to decide whose key is safe to pin. No host is omitted
+ * because of its status or age (the whole registry guarantee).
  */
 
 import { hasMissedHeartbeats, isHostFresh, staleAfterMs } from '@rollcall/core/liveness';
@@ -24,7 +25,11 @@ import type { HostReports } from '../evidence/host-reports.ts';
 import type { MasterVersionRecord } from '../versions/master-versions.ts';
 import { MASTER } from '../versions/secrets.ts';
 
-/** `db`, `visit`: see `Registry.visitAll`. `masterVersions`: those whose value exists. */
+/**
+ * Calls `visit` with a snapshot of each host, or only of the hosts for which `takesPart` is true. The snapshot
+ * describes the host's state in the master key `rotation`, if one is given. `masterVersions` contains the versions
+ * whose value still exists. For `db` and `visit`, see `Registry.visitAll`.
+ */
 export async function observeRegistry(
   { registry, reports, clock }: Pick<Hub, 'registry' | 'reports' | 'clock'>,
   db: Db,
@@ -66,8 +71,8 @@ export async function observeRegistry(
 }
 
 /**
- * Returns why the host refused this revision. A refusal of an already proven revision is false and ignored; see
- * `planBatch`.
+ * Returns why the host refused the delivery of the revision `wanted`, or `null` if it did not. A refusal of a revision
+ * that the host has already proven cannot be true, and is ignored (see `planBatch`).
  */
 export function refusalOf(
   reports: Pick<HostReports, 'of'>,
@@ -107,8 +112,8 @@ export async function observeFirstUse(
 }
 
 /**
- * Whether the host recently reverted to the retiring version. This expires after the same interval that marks a host as
- * stale.
+ * Returns whether the host recently reverted to the previous master key version. That observation expires after the
+ * same interval that marks a host as stale.
  */
 function isSendingOld({ presentedOld, intervalMs }: HostEntry, previous: number | undefined, now: number): boolean {
   if (presentedOld === null || presentedOld.version !== previous) return false;
@@ -128,6 +133,7 @@ function unreadablePartsOf(entry: HostEntry): readonly UnreadablePart[] {
   return parts.filter(([, isPartUnreadable]) => isPartUnreadable).map(([part]) => part);
 }
 
+/** Returns whether the host has proven an assignment that accepts only the rotation's new version. */
 function hasDisabled(wanted: AssignmentRecord | undefined, rotation: Rotation | null): boolean {
   if (wanted === undefined || rotation === null) return false;
   const isDisable = wanted.accept.length === 1 && wanted.accept[0] === rotation.to;

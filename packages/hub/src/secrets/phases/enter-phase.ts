@@ -1,4 +1,9 @@
-/** Ends a phase of any kind of rotation, and records what the hub knew at that time. */
+/**
+ * Moves a rotation of any kind from one phase to another, whether it advances or rolls back. It also records what the
+ * hub knew at that time: the evidence for the finished phase, the unverified items, and the hosts that a deadline
+ * locked out. Those records explain the step in the audit log, and determine whether the finished rotation counts as
+ * verified.
+ */
 
 import { listHealthOnly, type PhaseContext, summarizePhase } from '@rollcall/core/internal/phase-evidence';
 import { toPhaseEnd } from '@rollcall/core/internal/verification';
@@ -20,11 +25,14 @@ const cutOffHosts = keyedRecord<string[]>('cut_off');
 
 interface PhaseChange<View extends ObservedRotation> {
   readonly rotator: Rotator<View>;
+  /** The rotation and its evidence before the change. */
   readonly view: View;
+  /** The rotation in its new phase. */
   readonly after: Rotation;
   readonly actor: Actor;
-  /** A code, or the reason that an operator gave. */
+  /** Why the phase changes: a code, or the reason that an operator gave. */
   readonly because: string;
+  /** The action in the audit record, `rotation.advanced` by default. */
   readonly action?: string;
   readonly details?: AuditDetails;
 }
@@ -97,7 +105,9 @@ function describeUnverified(view: ObservedRotation): AuditDetails {
   };
 }
 
-/** Hosts that the deadline locks out. Empty if the phase starts because nothing blocks it. */
+/**
+ * Stores and returns the hosts that the deadline locks out. There are none unless a deadline forces the disable phase.
+ */
 async function recordCutOff<View extends ObservedRotation>(
   hub: Basics,
   tx: Tx,
@@ -108,7 +118,7 @@ async function recordCutOff<View extends ObservedRotation>(
   return hosts;
 }
 
-/** Hosts that the deadline of this rotation has locked out. */
+/** Returns the hosts that this rotation's deadline locked out. Throws `store_unreadable` if that record is damaged. */
 export async function readCutOff({ vault }: Pick<Hub, 'vault'>, db: Db, rotation: Rotation): Promise<string[]> {
   return (await cutOffHosts.find(db, vault, rotation.id)) ?? [];
 }

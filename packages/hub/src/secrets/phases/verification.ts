@@ -1,4 +1,8 @@
-/** Stores whether a finished rotation is verified. The rules are in core's `report/verification.ts`. */
+/**
+ * Stores and reads whether a finished rotation is verified. While the rotation runs, the hub keeps a summary of the
+ * evidence for each finished phase. When it is done, the hub reduces those summaries to a list of gaps, which are the
+ * reasons why it is not verified. An empty list means verified. The rules are in core's `report/verification.ts`.
+ */
 import { firstPassIdOf, isSecondPass } from '@rollcall/core/internal/passes';
 import {
   describeVerification,
@@ -27,8 +31,9 @@ const phaseEnds = keyedRecord<FinishedRotation['phases']>('phase_ends');
 const verifications = keyedRecord<Stored>('verification');
 
 /**
- * Keeps the evidence of the phase that has ended, and stores the result once the rotation is done. A damaged record never
- * keeps a phase from ending. `readLeftBehind` is called only for the last phase.
+ * Stores the evidence of the phase that has just finished, or the final result once the rotation is done. A rollback
+ * deletes both. A damaged record never prevents a phase from finishing. `readLeftBehind` is called only for the last
+ * phase.
  */
 export async function recordPhaseEnd(
   hub: Caches,
@@ -73,7 +78,7 @@ function gapsOf(stored: Readable<Stored> | undefined): readonly VerificationGap[
   return stored === undefined || stored === 'unreadable' ? NOT_RECORDED : stored.gaps;
 }
 
-/** The field for `rotation status`. It is absent unless the rotation is done. */
+/** Returns the `verification` field for `rotation status`, or `{}` unless the rotation is done. */
 export async function showVerification(hub: Basics, rotation: Rotation): Promise<Pick<RotationStatus, 'verification'>> {
   if (rotation.phase !== 'done') return {};
   return { verification: describeVerification(rotation.secret, await readGaps(hub, hub.db, rotation.id)) };
@@ -86,7 +91,10 @@ export async function listVerified({ db, vault }: Basics, rotations: readonly Ro
   return new Set(stored.filter(([, one]) => gapsOf(one).length === 0).map(([id]) => id));
 }
 
-/** By secret: the result of the finished rotation that created its current version. Needs two statements for all secrets. */
+/**
+ * Returns, for each secret, the result of the finished rotation that created its current version. Runs two SQL
+ * statements for all secrets together.
+ */
 export async function listVerifications({
   db,
   vault,

@@ -1,6 +1,9 @@
 /**
- * Sends both versions of a shared token to each verifier that the hub can reach, to see which ones it accepts. A random
- * token is the control: it must be rejected.
+ * Probes the verifiers of a shared token during a rotation. A probe sends both versions to a verifier, to see which
+ * ones it accepts, and then a random token as a control, which must be rejected. The hub probes its own listener,
+ * declared verifier URLs, and the listeners of reachable hosts. Agents probe everything else and report the results.
+ *
+ * The hub's probe job runs this code. The results are kept only in memory.
  */
 
 import { decodeUtf8 } from '@rollcall/core/bytes';
@@ -26,7 +29,7 @@ import { undecidedOf } from '../versions/accepted-versions.ts';
 import { listVersions } from '../versions/secrets.ts';
 import { listVerifiers } from './verifiers.ts';
 
-/** Phases that end only after probes have passed. */
+/** The phases that finish only after probes have passed. */
 const probedPhases: ReadonlySet<Phase> = new Set(['accept', 'disable', 'withdrawing']);
 
 function awaitsProbes({ secrets }: Using<'evidence'>, rotation: Rotation): boolean {
@@ -34,9 +37,12 @@ function awaitsProbes({ secrets }: Using<'evidence'>, rotation: Rotation): boole
 }
 
 /**
- * Passed probes are not repeated, and failed ones are retried with backoff. One call starts probes only for a limited time,
- * so that unresponsive verifiers delay the rotations of other secrets only briefly. While hosts can return, verifiers
- * without an agent are probed repeatedly, as agents do with theirs.
+ * Runs the probes that are due for a rotation, and records their results. Passed probes are not repeated, and failed
+ * ones are retried with backoff. One call starts new probes only for `limits.probeTimeoutMs`, so that unresponsive
+ * verifiers delay the rotations of other secrets only briefly.
+ *
+ * While a refusal would return hosts to the old version (see `mayReturn`), the hub probes only the verifier URLs. It
+ * does so repeatedly, as agents do for their services.
  */
 export async function probeVerifiers(hub: Using<'evidence'>, rotation: Rotation, signal: AbortSignal): Promise<void> {
   if (!awaitsProbes(hub, rotation) && !mayReturn(rotation)) return;
@@ -61,7 +67,9 @@ export async function probeVerifiers(hub: Using<'evidence'>, rotation: Rotation,
   await Promise.all(Array.from({ length: PARALLEL_PROBES }, work));
 }
 
-/** Reads only memory. `verifiers`: those of the secret that have no agent. */
+/**
+ * Returns whether `probeVerifiers` may have work to do. Reads only memory. `verifiers` are the secret's verifier URLs.
+ */
 export function mayNeedProbes(
   hub: Using<'evidence'>,
   rotation: Rotation,
@@ -72,6 +80,7 @@ export function mayNeedProbes(
   return awaited.some((id) => isDue(hub, rotation, id, probedPhaseOf(rotation)));
 }
 
+/** Returns whether this replica's own listener has passed the phase's probe, or `true` if the phase needs none. */
 export function hasPassedOwnProbe(hub: Using<'evidence'>, rotation: Rotation): boolean {
   return !awaitsProbes(hub, rotation) || hasPassed(probeOfReplica(hub, rotation), rotation);
 }
@@ -85,6 +94,7 @@ function isDue({ probes, clock }: Using<'evidence'>, rotation: Rotation, partici
   return probes.retryAt(secret, participant, state) <= clock.monotonic();
 }
 
+/** Probes one verifier, records the result, and schedules a retry or a repetition. Errors are logged, not thrown. */
 async function probeOne(
   hub: Using<'evidence'>,
   rotation: Rotation,
@@ -92,7 +102,8 @@ async function probeOne(
   { participant, state, ask, isService }: Target,
 ): Promise<void> {
   const { secret } = rotation;
-  // The 503 for an undecided version would end the probe before it has tested the other one.
+  // The hub responds with 503 to a leaked version if it cannot tell whether the deadline has passed. Skip that version,
+  // because the 503 would abort the probe before it has tested the other one.
   const skipped = participant === REPLICA ? undecidedOf(rotation, hub.clock) : undefined;
   const values = new Map([...all].filter(([version]) => version !== skipped));
   let problem: string | undefined;
@@ -121,13 +132,16 @@ async function probeOne(
   hub.probes.recordFailure(secret, participant, state, hub.clock.monotonic(), problem);
 }
 
-/** The results of probes are only in memory. Without this record, a restart would lose the time of the first refusal. */
+/**
+ * Audits that a verifier now rejects the disabled or withdrawn version. Probe results are only in memory, so without
+ * this record, a restart would lose the time of the first refusal.
+ */
 async function recordRefusal(hub: Basics, rotation: Rotation, verifier: string, found: Probe): Promise<void> {
   if ((rotation.phase !== 'disable' && rotation.phase !== 'withdrawing') || !hasPassed(found, rotation)) return;
   await transact(hub.db, (tx) => recordRotation(hub, tx, rotation, hubActor, 'rotation.refusal_seen', { verifier }));
 }
 
-/** Includes the reason, because the code alone does not explain why the hub rejected a listener. */
+/** Returns the log fields for a failed probe. The code alone does not explain why the hub rejected a listener. */
 function describeError(error: unknown): { readonly code: string; readonly reason?: string } {
   if (!isRollcallError(error)) return { code: 'internal' };
   const { reason } = error.details;
@@ -136,6 +150,7 @@ function describeError(error: unknown): { readonly code: string; readonly reason
 
 interface Target {
   readonly participant: string;
+  /** The revision or phase for which the result is valid. See `probedRevisionOf` and `probedPhaseOf`. */
   readonly state: string;
   readonly isService?: true;
   readonly ask: (token: string) => Promise<'accepted' | 'refused'>;
@@ -159,7 +174,10 @@ async function urlTargets(hub: Using<'evidence'>, rotation: Rotation): Promise<T
   }));
 }
 
-/** Only the hosts that are due, so that a waiting rotation does not verify all of its participants in each round. */
+/**
+ * Returns the reachable hosts whose probe is due. Reads the participants only if there are any, so that a waiting
+ * rotation does not verify all those rows in each round.
+ */
 async function hostTargets(hub: Using<'evidence'>, rotation: Rotation): Promise<Target[]> {
   const { secret } = rotation;
   const targets: Target[] = [];
@@ -188,7 +206,10 @@ async function probe(hub: Basics, values: ReadonlyMap<number, string>, ask: Targ
   return { accepts, refuses, randomRefused };
 }
 
-/** The old version goes out only after a refusal, because the verifier's own log would show it as a use. */
+/**
+ * Probes with the new version only, and runs the full probe only if that is refused. Sending the old version would show
+ * up as a use in the verifier's own log.
+ */
 async function probeNewFirst(
   hub: Basics,
   { to }: Rotation,
@@ -197,7 +218,7 @@ async function probeNewFirst(
 ): Promise<Probe> {
   const text = values.get(to);
   const isAccepted = text !== undefined && (await ask(text)) === 'accepted';
-  // The accept phase has run the control. Days of wrong tokens could get the hub banned.
+  // Skip the control, which the accept phase has already run. Sending wrong tokens for days could get the hub banned.
   return isAccepted ? { accepts: [to], refuses: [], randomRefused: true } : probe(hub, values, ask);
 }
 
@@ -221,16 +242,20 @@ function hasPassed(found: Probe | null, { phase, from, to }: Rotation): boolean 
   return found.accepts.includes(accepted) && found.refuses.includes(rejected);
 }
 
-/** A probe result is valid only for the state it was taken in: a host's revision, or the rotation phase for the hub. */
+/** Returns the key for a probe of a host's listener. The result of that probe is valid only for this revision. */
 export function probedRevisionOf({ epoch, revision }: Pick<AssignmentRecord, 'epoch' | 'revision'>): string {
   return `${epoch}/${revision}`;
 }
 
+/** Returns the key for a probe of the hub or of a verifier URL. The result is valid only in this phase. */
 export function probedPhaseOf({ id, phase }: Rotation): string {
   return `${id}/${phase}`;
 }
 
-/** The hub probes reachable hosts itself. Outbound-only hosts probe their own listener and report the result. */
+/**
+ * Returns the probe of a host's listener for this assignment, or `null` if there is none yet. The hub probes reachable
+ * hosts itself. Outbound-only hosts probe their own listener, and their report counts only if it is for `revision`.
+ */
 export function probeOf(
   hub: Using<'evidence'>,
   report: HostReport,
@@ -244,10 +269,13 @@ export function probeOf(
 }
 
 /**
- * After a restore, the trust record may permanently reject a version that the rotation expects the hub to accept.
- * Ignore that, or the rotation could never finish. The exception is the new version in the accept phase: callers must
- * not switch to a version that the hub rejects. An undecided old version is ignored too, because only the switch ends
- * the 503 for its callers.
+ * Returns the probe of this replica's own listener, or `null` if there is none yet. Two kinds of versions are listed as
+ * accepted although they were not:
+ * - Versions that the trust record permanently rejects after a restore, because the rotation could otherwise never
+ *   finish. The exception is the new version in the accept phase: callers must not switch to a version that the hub
+ *   rejects.
+ * - In the accept phase, an old version to which the hub responds with 503 (see `undecidedOf`), because only the switch
+ *   stops the 503 for its callers.
  */
 export function probeOfReplica(hub: Using<'evidence'>, rotation: Rotation): Participant['probe'] {
   const { secret, phase, from, to } = rotation;

@@ -1,4 +1,8 @@
-/** Copies of a token that an operator has marked as unused, so that they do not block rotations. */
+/**
+ * Stores the copies of a token that an operator has dismissed, that is, marked as unused so that they do not block
+ * rotations. A copy is a file or process in which an agent's scan found the token. An operator can also dismiss a path
+ * that the agent could not read, or a wrong suspicion that a program reads a managed file.
+ */
 
 import type { HostScan } from '@rollcall/core/rotation';
 import type { ScanReport } from '@rollcall/protocol';
@@ -20,16 +24,18 @@ export interface DismissedCopy extends Omit<FoundCopy, 'readers'> {
   readonly suspectedOf?: string;
   readonly host: string;
   readonly reason: string;
-  /** The operator. Absent before 0.4.0. */
+  /** The operator who dismissed the copy. Absent in records from before Rollcall 0.4.0. */
   readonly by?: string;
 }
 
 const dismissedCopies = keyedRecord<readonly DismissedCopy[]>('dismissed');
 
+/** Returns the dismissed copies of a secret on all hosts. Throws `store_unreadable` if the record is damaged. */
 export async function listDismissed(db: Db, vault: Vault, secret: string): Promise<readonly DismissedCopy[]> {
   return (await dismissedCopies.find(db, vault, secret)) ?? [];
 }
 
+/** Stores these dismissals, and replaces earlier dismissals of the same copies. */
 export async function addDismissed(
   tx: Tx,
   vault: Vault,
@@ -42,12 +48,15 @@ export async function addDismissed(
   await dismissedCopies.write(tx, vault, secret, [...kept, ...copies]);
 }
 
-/** The managed file to which only a clue ties this program. */
+/** Returns the managed file that this program is only suspected to read, based on a clue, or else `undefined`. */
 export function suspicionOf({ readers: [reader] = [] }: FoundCopy): string | undefined {
   return reader?.clue === undefined ? undefined : reader.file;
 }
 
-/** A restarted process has a new pid, so it counts as a new copy. A wrong suspicion stays wrong. */
+/**
+ * Returns the dismissal that matches this copy, or `undefined`. A dismissed copy must match in version and pid, so a
+ * restarted process counts as a new copy. A dismissed suspicion applies to every version and pid.
+ */
 export function findDismissed(
   dismissed: readonly DismissedCopy[],
   host: string,
@@ -94,11 +103,17 @@ export function withoutDismissed(
   };
 }
 
-/** One search answers the requests for all tokens, but says nothing about a token that had not reached the host. */
+/**
+ * Returns what the scan could not cover for this secret. One scan serves the requests for all tokens, but says nothing
+ * about a token that had not yet reached the host, which gives the gap `token_not_held`.
+ */
 export function gapsOf({ covered, gaps }: ScanReport, secret: string): ScanReport['gaps'] {
   return covered?.secrets?.includes(secret) === false ? [{ code: 'token_not_held' }] : gaps;
 }
 
+/**
+ * Returns the paths that a scan skipped, each with the operator's reason in `dismissed`, or `null` if not dismissed.
+ */
 export function markDismissed(skipped: ScanReport['skipped'], host: string, dismissed: readonly DismissedCopy[]) {
   return skipped.map((one) => ({ ...one, dismissed: findDismissed(dismissed, host, one)?.reason ?? null }));
 }

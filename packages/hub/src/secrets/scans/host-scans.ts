@@ -1,6 +1,9 @@
 /**
- * Searches of hosts for copies of their shared tokens. Results are written in batches. If one is lost or corrupt, the
- * hub asks again and the agent resends it.
+ * Keeps the requests for scans and each host's last result. In a scan, an agent searches files and processes for copies
+ * of its shared tokens. A scan's id is the timestamp of the request, so one result satisfies all earlier requests.
+ *
+ * Results are written to the database in batches. If one is lost or corrupt, the hub asks again and the agent resends
+ * it.
  */
 
 import { limits } from '@rollcall/core/limits';
@@ -16,7 +19,10 @@ import { awaitOrUnreadable, openRow, readOrUnreadable, sealRow } from '../../dat
 import { WriteBehindMap } from '../../database/write-behind-map.ts';
 
 export interface StoredScan extends ScanReport {
-  /** The newest copies that only earlier searches have found, with the last search that did. `goneAtMs` needs a complete search. */
+  /**
+   * The most recent copies that earlier scans found and this one did not. `askedAtMs` is the id of the last scan that
+   * found the copy. `goneAtMs` is set only if the scan that first missed the copy was complete.
+   */
   readonly gone?:
     | readonly (ScanReport['copies'][number] & { readonly askedAtMs: number; readonly goneAtMs?: number })[]
     | undefined;
@@ -25,11 +31,14 @@ export interface StoredScan extends ScanReport {
 export interface HostScans {
   /** Requests a scan no older than `sinceMs` from every host that has this token. */
   ask(secret: string, sinceMs: number): void;
-  /** Increases with each new request. */
+  /** Returns a counter that increases with each new request. */
   readonly countRequests: () => number;
-  /** Like `ask`, but survives a restart. A rotation repeats its request by itself, and an operator does not. */
+  /** Like `ask`, but survives a restart. This is for operators' requests, because a rotation repeats its own. */
   storeRequest(tx: Tx, secret: string, sinceMs: number): Promise<void>;
-  /** Adopts the requests that other replicas have stored, and drops those that they have deleted. */
+  /**
+   * Loads the requests that other replicas have stored. Drops requests that are not stored, unless their secret is
+   * rotating.
+   */
   reloadRequests(isRotating: (secret: string) => boolean): Promise<void>;
   /**
    * Returns the timestamp of the host's outstanding scan request, to send in the heartbeat response; `undefined` if
@@ -38,8 +47,9 @@ export interface HostScans {
   due(host: SearchedHost, timeFor?: (secret: string, askedAtMs: number) => number): number | undefined;
   /** Returns this incarnation's last result. Its `id` is the timestamp of the request it answers. */
   of(host: Omit<SearchedHost, 'assignments'>): StoredScan | undefined;
+  /** Replaces the host's result in memory. `flush` stores it. */
   write(host: Omit<SearchedHost, 'assignments'>, report: ScanReport): void;
-  /** Call when a rotation of the token has ended. */
+  /** Deletes the request for this token. Call it when the token's rotation has finished. */
   forget(tx: Tx, secret: string): Promise<void>;
   /** Writes the results that arrived since the last call. */
   flush(): Promise<void>;
@@ -51,6 +61,7 @@ interface SearchedHost {
   readonly assignments: readonly { readonly secret: string }[];
 }
 
+/** Loads the stored requests and results, and returns a cache that follows other replicas' results. */
 export async function createHostScans(
   deps: SharedTables & {
     readonly registry?: { onDeparted(drop: (id: string) => void): void };
@@ -59,15 +70,15 @@ export async function createHostScans(
 ): Promise<HostScans> {
   const { db, vault, clock } = deps;
   const asked = new Map<string, number>();
-  const held = new WriteBehindMap<{ readonly incarnation: number; readonly report: StoredScan }>();
+  const results = new WriteBehindMap<{ readonly incarnation: number; readonly report: StoredScan }>();
 
-  deps.registry?.onDeparted((host) => held.delete(host));
+  deps.registry?.onDeparted((host) => results.delete(host));
   await deps.updates.follow('host_scans', (stored, isRecent) => {
     const row = readOrUnreadable(() => openRow<HostScansTable>(vault, 'host_scans', stored));
-    if (row === 'unreadable' || held.isUnwritten(row.host)) return;
+    if (row === 'unreadable' || results.isUnwritten(row.host)) return;
     const report = JSON.parse(row.report) as StoredScan;
     // If the clock was set back, a result from the future would satisfy later requests.
-    if (isRecent || report.id <= clock.now()) held.set(row.host, { incarnation: row.incarnation, report });
+    if (isRecent || report.id <= clock.now()) results.set(row.host, { incarnation: row.incarnation, report });
   });
 
   let requests = 0;
@@ -84,7 +95,8 @@ export async function createHostScans(
         const text = await awaitOrUnreadable(findMeta(tx, vault, `scan ${secret}`));
         if (text === undefined) continue;
         found.set(secret, text);
-        // Only once, or a corrupt or future time would request a new scan at each reload.
+        // Adopt each stored value only once. A corrupt or future time would otherwise request a new scan at each
+        // reload.
         if (text !== stored.get(secret)) ask(secret, requestedAt(text, clock.now()));
       }
       stored = found;
@@ -92,7 +104,7 @@ export async function createHostScans(
     });
   await reloadRequests(() => false);
   const find = ({ id, incarnation }: Omit<SearchedHost, 'assignments'>) => {
-    const found = held.get(id);
+    const found = results.get(id);
     return found?.incarnation === incarnation ? found.report : undefined;
   };
   return {
@@ -115,19 +127,19 @@ export async function createHostScans(
     },
     of: find,
     write: ({ id, incarnation }, report) =>
-      held.change(id, {
+      results.change(id, {
         incarnation,
-        report: { ...report, gone: findGone(held.get(id)?.report, report, clock.now()) },
+        report: { ...report, gone: findGone(results.get(id)?.report, report, clock.now()) },
       }),
     async forget(tx, secret) {
       await deleteMeta(tx, `scan ${secret}`);
       asked.delete(secret);
     },
     flush: () =>
-      held.flush((hosts) =>
+      results.flush((hosts) =>
         transact(db, async (tx) => {
           const rows = hosts.flatMap((host) => {
-            const found = held.get(host);
+            const found = results.get(host);
             const fields = found && { host, ...found, report: JSON.stringify(found.report) };
             return fields === undefined ? [] : sealRow<HostScansTable>(vault, 'host_scans', fields);
           });
@@ -138,6 +150,7 @@ export async function createHostScans(
   };
 }
 
+/** Returns the copies that earlier scans found and the new scan did not, or `undefined` if there are none. */
 function findGone(
   before: StoredScan | undefined,
   { copies, isComplete, more }: ScanReport,
@@ -155,7 +168,10 @@ function findGone(
   return gone.length === 0 ? undefined : gone.slice(0, limits.copiesPerHost);
 }
 
-/** Another replica's time may be slightly ahead. A time far ahead is from before the clock was set back. */
+/**
+ * Returns the time of a stored request, or `nowMs` if it is unreadable or far in the future, as after the clock was set
+ * back. A time slightly in the future is kept, because another replica's clock may be ahead.
+ */
 function requestedAt(text: string, nowMs: number): number {
   return text === 'unreadable' || Number(text) > nowMs + limits.replicaCurrentMs ? nowMs : Number(text);
 }

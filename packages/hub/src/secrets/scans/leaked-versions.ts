@@ -1,4 +1,8 @@
-/** Gives hosts the fingerprints of leaked versions, and tells operators which of those versions a scan has left out. */
+/**
+ * Lets scans find copies of leaked versions whose values the hub has destroyed. The hub keeps a fingerprint of such a
+ * version, and sends it to hosts with each scan request. This file also tells operators which leaked versions a scan
+ * could not search for.
+ */
 import { encodeBase64url } from '@rollcall/core/bytes';
 import type { Fingerprint } from '@rollcall/core/internal/fingerprints';
 import { limits } from '@rollcall/core/limits';
@@ -12,14 +16,20 @@ import { fingerprintKeyOf } from '../versions/leaked-tokens.ts';
 
 type HostFingerprint = Fingerprint & { readonly secret: string; readonly version: number };
 
-/** Returns the part of a response that goes with a request for a scan. It is empty unless a secret of the host has leaked. */
+/**
+ * Returns the `leaked` field that accompanies a scan request in a heartbeat response, as a JSON fragment. Returns an
+ * empty string if there are no fingerprints to send to this host.
+ */
 export function sendFingerprints(hub: Caches, { sender, isFollowed }: RecordedHeartbeat): string {
   const fingerprints = isFollowed ? listFingerprints(hub, sender.entry).slice(0, limits.fingerprintsPerHost) : [];
   if (fingerprints.length === 0) return '';
   return field('leaked', { key: encodeBase64url(fingerprintKeyOf(hub.vault)), fingerprints });
 }
 
-/** The latest leak of each secret comes first, because the list may be cut. Hosts search for other versions by their values. */
+/**
+ * Returns the fingerprints of the destroyed leaked versions of the host's secrets. Hosts search for other versions by
+ * their values. The latest leak of each secret comes first, because the list may be truncated.
+ */
 function listFingerprints(hub: Caches, host: HostEntry): HostFingerprint[] {
   const ranked = [...hub.secrets.leaked()].flatMap(([secret, tokens]) =>
     hasToken(host, secret)
@@ -35,7 +45,10 @@ function isDestroyed({ secrets }: Caches, secret: string, wanted: number): boole
   return secrets.versions(secret).some(({ version, state }) => version === wanted && state === 'destroyed');
 }
 
-/** Returns the leaked versions for which this search did not look, because the agent is old or the list was cut or has grown. */
+/**
+ * Returns the leaked versions that this scan did not search for, because the agent is too old, or because the list of
+ * fingerprints was truncated or has grown since. Returns `{}` if there are none.
+ */
 export function showUnsearchedLeaks(
   hub: Caches,
   host: HostEntry,
@@ -49,7 +62,7 @@ export function showUnsearchedLeaks(
   return unsearched.length === 0 ? {} : { unsearchedLeaks: unsearched.map(({ version }) => version) };
 }
 
-/** Returns the leaked versions that are destroyed and have no fingerprint. */
+/** Returns the leaked versions that no scan can find, because they are destroyed and have no fingerprint, or `{}`. */
 export async function showUnsearchable(hub: Caches, secret: string): Promise<Pick<ScanAnswer, 'unsearchable'>> {
   const stored = hub.secrets.leaked().get(secret) ?? [];
   const leaks = (await listRotationsOf(hub.db, hub.vault, secret)).filter(({ reason }) => reason === 'leak');

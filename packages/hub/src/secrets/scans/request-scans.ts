@@ -1,4 +1,11 @@
-/** Asks hosts for the scans that are due, and records their results. */
+/**
+ * Asks hosts for the scans that are due, in their heartbeat responses, and records the results. In a scan, an agent
+ * searches files and processes for copies of its secrets. A scan's id is a timestamp, and a result satisfies every
+ * request with the same or an earlier id.
+ *
+ * A scan is due in three cases: an operator or a rotation phase has requested it, the accept phase needs to find the
+ * systemd units that read a copy, or the last result must be checked again (see `findRecheck`).
+ */
 
 import { awaitsReaders, readersDueMs } from '@rollcall/core/internal/unverified';
 import { type Rotation, scanDueMs } from '@rollcall/core/rotation';
@@ -17,24 +24,26 @@ import { kindOfSecret } from '../versions/kind-of.ts';
 import { sendFingerprints } from './leaked-versions.ts';
 import { listUnconnected } from './unconnected-readers.ts';
 
-/** Whether the phase ends only after every host that has the token was searched. */
+/** Returns whether the phase finishes only after every host that has the token was scanned. */
 function needsSearch({ secrets }: Using<'evidence'>, { secret, phase }: Rotation): boolean {
   return kindOfSecret(secrets, secret).searchedIn.includes(phase);
 }
 
-/** Whether the phase needs a search of this host, and no longer waits for a restart there. */
+/** Returns whether the phase needs a scan of this host, and is no longer waiting for a restart on it. */
 function needsSearchNow(hub: Using<'evidence'>, host: HostEntry, rotation: Rotation): boolean {
   return needsSearch(hub, rotation) && scansCountFromMs(hub, host, rotation) !== AFTER_RESTART;
 }
 
 const RECHECK_HEARTBEATS = 30;
-/** An outage ends by itself, and the hub must learn that before it calls a person. */
+/** Shorter, because a store's outage resolves by itself, and the hub must learn that before it alerts an operator. */
 const OUTAGE_RECHECK_HEARTBEATS = 6;
 
+/** Requests a recent scan from all hosts that have the secret, if the rotation's phase needs one. */
 export function askForScans(hub: Using<'evidence'>, rotation: Rotation): void {
   if (needsSearch(hub, rotation)) hub.scans.ask(rotation.secret, scanDueMs(rotation, hub.clock.now()));
 }
 
+/** Loads the scan requests that other replicas have stored, and keeps those of running rotations. */
 export function reloadScanRequests({ scans, secrets }: Using<'evidence'>): Promise<void> {
   return scans.reloadRequests((secret) => secrets.retiring(secret) !== null);
 }
@@ -53,6 +62,7 @@ export function findDueScan(hub: Using<'evidence'>, host: HostEntry): number | u
   });
 }
 
+/** Returns the JSON fragment that requests a scan in a heartbeat response, or an empty string if none is due. */
 export function requestScan(hub: Using<'evidence'>, heartbeat: RecordedHeartbeat): Part {
   const { sender } = heartbeat;
   const due = findDueScan(hub, sender.entry);
@@ -65,7 +75,10 @@ function toRequest(hub: Using<'evidence'>, heartbeat: RecordedHeartbeat, id: num
   return id === undefined ? '' : field('scan', id) + sendFingerprints(hub, heartbeat);
 }
 
-/** For a host that has answered every request. Only its `rotating` secrets can need another scan as time passes. */
+/**
+ * Like `requestScan`, for a host that has completed every requested scan. Only its `rotating` secrets can need another
+ * scan as time passes.
+ */
 export function requestRecheck(
   hub: Using<'evidence'>,
   heartbeat: RecordedHeartbeat,
@@ -75,10 +88,13 @@ export function requestRecheck(
 }
 
 /**
- * Nobody asks for a scan in an unattended rotation. So a host with a copy is searched again, less often as time passes.
- * So is one whose search has failed, as during a store's outage, or came before the token had reached it.
- * A new managed file was probably a copy, so that host searches at once, and again later, when its program has restarted.
- * So does a host with a new connected unit, which the search for its files has still found unconnected.
+ * Returns the id of a scan that the host must run although nobody has requested it, or `undefined`. The cases are:
+ * - The accept phase needs a scan (see `findReaderScan`).
+ * - The last scan had findings, and the host has a new managed file or connected unit. The file was probably one of the
+ *   copies, and the last scan saw the unit as unconnected, so the host scans again immediately.
+ * - The last scan found a copy, failed (as during a store's outage), or ran before the token reached the host. The host
+ *   then scans again, less often as time passes. This applies to unattended rotations, where no operator requests a
+ *   scan, and to hosts with findings and managed files, whose programs may have restarted since.
  */
 function findRecheck(
   hub: Using<'evidence'>,
@@ -114,8 +130,9 @@ function hasFindings({ copies, hashes, suspects }: ScanReport): boolean {
 }
 
 /**
- * In accept, a host with systemd searches once, and again if it found an unconnected daemon or missed something.
- * A search answers all earlier ids, so the latest serves every rotation.
+ * Returns the id of the scan that the accept phase needs from a host with systemd, or `undefined`. The host scans once,
+ * and again if it found an unconnected daemon or missed something. The latest id serves all rotations, because a scan
+ * satisfies all earlier ids.
  */
 function findReaderScan(
   hub: Using<'evidence'>,
@@ -143,7 +160,10 @@ function findDueInAccept(hub: Using<'evidence'>, rotation: Rotation, last: ScanR
   return isOpen ? idAfterPause(hub, last, rotation, { hasCopy, lackedToken }) : undefined;
 }
 
-/** The id stays the same while the host searches. */
+/**
+ * Returns the id for a repeated scan once the pause after the last one is over, and `undefined` before that. The id
+ * advances only in whole pauses, so that it stays the same while the host is scanning.
+ */
 function idAfterPause(
   hub: Using<'evidence'>,
   last: ScanReport,
@@ -168,7 +188,10 @@ function pauseAfter(
   return Math.max(heartbeats * heartbeatMs, backoffMs);
 }
 
-/** Scan ids are timestamps. Clamp the id, so that a host cannot answer future scan requests in advance. */
+/**
+ * Stores the scan result in a heartbeat, if there is one. Limits its id to the current time, so that a host cannot
+ * satisfy future requests in advance.
+ */
 export function recordScan({ scans }: Using<'evidence'>, { sender, body: { scan }, time }: ReceivedHeartbeat): void {
   if (scan === undefined) return;
   scans.write(sender.entry, { ...scan, id: Math.min(scan.id, time.nowMs) });

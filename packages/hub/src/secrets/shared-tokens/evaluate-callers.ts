@@ -1,4 +1,8 @@
-/** Judges the callers of services, of the hub and of an issuer by one rule. */
+/**
+ * Decides which callers may still need the retiring version (the one that a rotation is replacing). The same rules
+ * apply to callers of services, of the hub and of an issuer's database. A caller is behind if its last request used
+ * that version. It is settled, and no longer blocks the rotation, once it is not expected to send that version again.
+ */
 
 import {
   CallerList,
@@ -33,15 +37,17 @@ import { findRemovedCopies, findStoppedServices, withHosts } from './caller-host
 export interface EvaluatedCallers {
   /** Callers that may still need the retiring version, newest first. */
   readonly unsettled: readonly Caller[];
-  /** Callers whose last request used the retiring version, by `callerKey`. */
+  /** The `callerKey` of each caller whose last request used the retiring version. */
   readonly behind: ReadonlySet<string>;
-  /** Callers whose use of that version needs no fix. */
+  /** The `callerKey` of each caller that used the retiring version, but needs no fix. */
   readonly excused: ReadonlySet<string>;
+  /** Whether the lists may be incomplete, because there were too many callers or their record was damaged. */
   readonly hasLost: boolean;
 }
 
 const shown = { most: limits.callersPerSecret, networkOf };
 
+/** Evaluates the recorded callers of a rotation. All lists are empty unless the rotation is running. */
 export async function evaluateCallers(
   hub: Using<'evidence'>,
   db: Db,
@@ -53,7 +59,8 @@ export async function evaluateCallers(
   const { secret, phase } = rotation;
   const { histories, lostAtMs = -Infinity, lostIn } = await hub.callers.of(db, secret);
   const { quietWindowMs, heartbeatMs } = timingOf(hub, secret);
-  // After a leak, a wait for a job that may never return only helps the attacker. A rehearsal reports what it has seen.
+  // Only a planned, unattended rotation waits for the next run of a periodic job. After a leak, waiting for a job that
+  // may never run again only helps the attacker, and a rehearsal just reports what it has seen.
   const isUnattended =
     policyOf(hub, secret).unattended === true &&
     rotation.reason === 'planned' &&
@@ -88,7 +95,7 @@ export async function evaluateCallers(
   };
 }
 
-/** The callers that were behind in some rotation, and whose last call had this version. Newest first. */
+/** Returns the callers that were behind in some rotation and whose last call used this version, newest first. */
 export async function callersOfVersion(
   hub: Using<'evidence'>,
   db: Db,

@@ -1,6 +1,8 @@
 /**
- * Collects the state of a shared token's participants: registered hosts, their services, declared callers and the hub
- * itself. Nothing is filtered by status or age here (the whole registry guarantee).
+ * Builds a snapshot of every participant in a shared token: registered hosts, their services, declared callers,
+ * verifier URLs and the hub itself. Each snapshot says which versions the participant accepts and sends, and what
+ * evidence exists for that. Core derives a rotation's blockers from the snapshots. No participant is omitted because of
+ * its status or age (the whole registry guarantee).
  */
 
 import { coverageOf, isHealthCheck, needsUsage } from '@rollcall/core/internal/phase-evidence';
@@ -37,7 +39,11 @@ import { showUnconnected } from '../scans/unconnected-readers.ts';
 import { withLiveEvidence } from './live-evidence.ts';
 import { changesOfStore } from './store-changes.ts';
 
-/** `rotation`: the newest rotation of the secret; `null`: none yet. `db`, `onParticipant`: see `Registry.visitAll`. */
+/**
+ * Calls `onParticipant` with a snapshot of each participant, and of each former participant that may still send the
+ * token. `rotation` is the secret's newest rotation, or `null` if it has none. `callersBehind` contains the keys of the
+ * callers whose last request used the retiring version. For `db` and `onParticipant`, see `Registry.visitAll`.
+ */
 export async function observeParticipants(
   hub: Using<'evidence'>,
   db: Db,
@@ -63,10 +69,10 @@ export async function observeParticipants(
   const visitHost = (host: RegisteredHost, entry: HostEntry): void => {
     const held = assignmentOf(entry, secret);
     const revision = lostSwitchOf(hub, entry, rotation) ?? reportedRevisionOf(hub, entry, held);
-    const row = { host, entry, dismissed, held, revision, members };
+    const facts = { host, entry, dismissed, held, revision, members };
     const isParticipant = members.has(host.id);
-    if (!isParticipant && !mayStillSend(row)) return;
-    const participant = toParticipant(hub, secret, rotation, row);
+    if (!isParticipant && !mayStillSend(facts)) return;
+    const participant = toParticipant(hub, secret, rotation, facts);
     if (!isParticipant) {
       visit(toReleased(participant));
       return;
@@ -81,11 +87,11 @@ export async function observeParticipants(
   await observeRegistry(hub, db, null, [], visitHost, takesPart);
   for (const caller of members.callers) visit(toDeclaredCaller(caller));
   for (const { name } of await listVerifiers(db, hub.vault, secret)) visit(toVerifier(hub, rotation, verifierId(name)));
-  // Visit the hub last, to include the requests that it served during the pass.
+  // Visit the hub last, to include the requests that it served while the hosts were visited.
   visit(thisReplica(hub, secret, rotation));
 }
 
-/** The assigned revision, unless the host's report is about another epoch. */
+/** Returns the assigned revision, or `undefined` if there is none or the host's report is about another epoch. */
 function reportedRevisionOf(
   { reports }: Using<'evidence'>,
   entry: HostEntry,
@@ -96,10 +102,10 @@ function reportedRevisionOf(
   return other === undefined || other.epoch === wanted?.epoch ? wanted?.revision : undefined;
 }
 
-interface Row {
+interface HostFacts {
   readonly host: RegisteredHost;
   readonly entry: HostEntry;
-  /** `undefined`: the host never had this token. */
+  /** The host's assignment of this token, or `undefined` if the host never had the token. */
   readonly held: AssignmentEntry | undefined;
   /** The revision whose probes and reloads count. */
   readonly revision: number | undefined;
@@ -112,7 +118,7 @@ function toParticipant(
   hub: Using<'evidence'>,
   secret: string,
   rotation: Rotation | null,
-  { host, entry, held, revision, dismissed, members }: Row,
+  { host, entry, held, revision, dismissed, members }: HostFacts,
 ): Participant {
   const assignment = held?.wanted;
   // A host with a damaged row may have a listener, so the phase does not end before the hub has probed it.
@@ -174,14 +180,19 @@ function toParticipant(
   });
 }
 
-/** The flag `cloned` stays until the host rejoins, but only a running copy repeats the alert. */
+/**
+ * Returns whether a copy of the host is still running. The flag `cloned` remains until the host rejoins, but only a
+ * running copy causes repeated alerts.
+ */
 function hasActiveClone({ clock }: Pick<Hub, 'clock'>, { cloneAlertedAt, intervalMs }: HostEntry): boolean {
   return (
     cloneAlertedAt !== null && clock.monotonic() - cloneAlertedAt <= limits.cloneAlertMs + staleAfterMs(intervalMs)
   );
 }
 
-/** A program on the host. It shares the state of the host, whose agent probes it and reports who calls it. */
+/**
+ * Returns the snapshot of a service. It inherits the state of its host, whose agent probes it and reports its callers.
+ */
 function toService(
   hub: Using<'evidence'>,
   { evidence: _ofHost, ...host }: Participant,
@@ -223,7 +234,7 @@ function toService(
  * Whether a host that is no longer a participant may still send the token: it has not yet sent a heartbeat without it.
  * Evicted and invited hosts cannot send heartbeats.
  */
-function mayStillSend({ host, held }: Row): boolean {
+function mayStillSend({ host, held }: HostFacts): boolean {
   if (held === undefined || host.status === 'evicted' || host.status === 'invited') return false;
   const { wanted } = held;
   return wanted === undefined || (isDrop(wanted) && wanted.ackedRevision !== wanted.revision);
@@ -233,7 +244,7 @@ function isDamaged(held: AssignmentEntry | undefined): boolean {
   return held !== undefined && held.wanted === undefined;
 }
 
-/** The rotation waits only for a heartbeat without the token. */
+/** Marks a host that is no longer a participant. The rotation waits only for its heartbeat without the token. */
 function toReleased(participant: Participant): Participant {
   return { ...participant, isReleased: true, verifies: false, probe: null, provenVersion: null, tokenFiles: [] };
 }
@@ -271,8 +282,8 @@ function toTokenFile(
 }
 
 /**
- * Whether the host sends another version than its assignment says. Two instances of an agent may alternate, so a use of
- * the other version counts until the host would be offline.
+ * Returns whether the host sends a different version than its assignment specifies. Two instances of an agent may
+ * alternate, so a use of the other version counts for as long as it takes a silent host to become stale.
  */
 function isSendingOther({ clock }: Pick<Hub, 'clock'>, held: AssignmentEntry | undefined, intervalMs: number): boolean {
   const other = held?.sentOther ?? null;
@@ -280,7 +291,7 @@ function isSendingOther({ clock }: Pick<Hub, 'clock'>, held: AssignmentEntry | u
   return other.isLast || clock.monotonic() - other.monotonicMs <= staleAfterMs(intervalMs);
 }
 
-/** A program without an agent. The hub probes it, but does not learn who calls it. */
+/** Returns the snapshot of a verifier without an agent. The hub probes its URL, but does not learn who calls it. */
 function toVerifier({ probes }: Using<'evidence'>, rotation: Rotation | null, id: string): Participant {
   const probe = rotation === null ? null : probes.find(rotation.secret, id, probedPhaseOf(rotation));
   const probeError = rotation === null ? undefined : probes.problemOf(rotation.secret, id, probedPhaseOf(rotation));
@@ -303,7 +314,8 @@ function thisReplica(hub: Using<'evidence'>, secret: string, rotation: Rotation 
 }
 
 /**
- * The hub knows nothing about a declared caller. Its evidence is that verifiers see no more uses of the old version.
+ * Returns the snapshot of a caller without an agent, about which the hub knows nothing. The only evidence that it has
+ * switched is that verifiers see no more uses of the old version.
  */
 function toDeclaredCaller(participant: string): Participant {
   return { ...emptyParticipant(participant), kind: 'caller', verifies: false, probe: null, evidence: null };

@@ -1,6 +1,10 @@
 /**
- * Whether unverified items stop a rotation, or only warn. A new hub stops for all of them, except those of the authority.
- * What is older than a check only warns, because its scripts expect no question, until an operator opts in.
+ * Decides whether unverified items stop a rotation or only cause a warning. An unverified item is something that a
+ * phase depends on, but that Rollcall cannot observe.
+ *
+ * By default, a new hub stops for all such items, except in a rotation of the authority. For a hub, secret or issuer
+ * that is older than a check, that check only warns until an operator opts in, because existing scripts do not expect
+ * the rotation to stop. The hub's setting `unverified` overrides the default.
  */
 
 import type { TokenEvidence } from '@rollcall/core/rotation';
@@ -22,41 +26,45 @@ interface StrictnessFacts {
   /** The secret's issuer. One from before 0.4.0 lacks `isStrict`. */
   readonly issuer?: { readonly isStrict?: boolean | undefined } | undefined;
   readonly isUnattended?: boolean;
-  /** See `SecretKind`. No earlier script can have declared a secret of such a kind. */
+  /** The secret's kind always stops, whatever the setting (see `SecretKind`). No older script can have declared it. */
   readonly isAlwaysStrict?: boolean;
 }
 
 export interface Strictness {
-  /** Why all items of the secret only warn, if they do. */
+  /** Why all items of the secret only warn, or `undefined` if they stop the rotation. */
   readonly warnsBecause: TokenEvidence['warnsBecause'];
-  /** The checks of issuers that 0.4.0 has added only warn. */
+  /** Whether the checks of issuers that Rollcall 0.4.0 added only warn. */
   readonly hasOldIssuer: boolean;
-  /** Stores without an agent only warn, and a new pool gets no rule for its vanished hosts. A pool's own rule always applies. */
+  /**
+   * Whether stores that have lost their agent only warn, and a new pool has no default rule for its vanished hosts. A
+   * pool's own rule always applies.
+   */
   readonly storesOnlyWarn: boolean;
   readonly authorityOnlyWarns: boolean;
 }
 
+/** Returns which unverified items only warn, given these facts. */
 export function decideStrictness({
-  setting: ofHub,
+  setting: hubSetting,
   isOldHub,
   isOldSecret,
   issuer,
   isUnattended,
   isAlwaysStrict,
 }: StrictnessFacts): Strictness {
-  const setting = isAlwaysStrict === true ? 'stop' : ofHub;
+  const setting = isAlwaysStrict === true ? 'stop' : hubSetting;
   const mayWarn = setting !== 'stop';
   // Nobody would read the warnings of an unattended secret.
-  const isSpared = mayWarn && isUnattended !== true;
+  const mayWarnForAge = mayWarn && isUnattended !== true;
   return {
-    warnsBecause: setting === 'warn' ? 'setting' : isSpared && isOldSecret === true ? 'upgrade' : undefined,
-    hasOldIssuer: isSpared && issuer !== undefined && issuer.isStrict !== true,
+    warnsBecause: setting === 'warn' ? 'setting' : mayWarnForAge && isOldSecret === true ? 'upgrade' : undefined,
+    hasOldIssuer: mayWarnForAge && issuer !== undefined && issuer.isStrict !== true,
     storesOnlyWarn: mayWarn && isOldHub === true,
     authorityOnlyWarns: mayWarn,
   };
 }
 
-/** The facts that need no query. */
+/** Returns the facts for `decideStrictness` that need no database query. */
 export function knownFacts(hub: Caches, secret: string): StrictnessFacts {
   return {
     setting: hub.settings.unverified,
@@ -65,7 +73,11 @@ export function knownFacts(hub: Caches, secret: string): StrictnessFacts {
   };
 }
 
-/** Each round of a rotation asks, so the hub's age is read only if the secret `hasOrphans`. */
+/**
+ * Reads the facts for a secret, and returns its strictness. Every round of a rotation calls this, so the hub's age is
+ * read only with `hasOrphans`, which says that a host has left stores or services behind. Without it, `storesOnlyWarn`
+ * is always false.
+ */
 export async function readStrictness(
   hub: Caches,
   db: Db,
@@ -78,7 +90,10 @@ export async function readStrictness(
   return decideStrictness({ ...facts, isOldHub, isOldSecret, issuer });
 }
 
-/** Whether a suspected reader, or a rotation without any program, only warns. That also holds for unattended secrets and keys. */
+/**
+ * Returns whether a suspected reader of a managed file, or a rotation without any program, only warns, because the
+ * secret was set up before those checks existed. This also applies to unattended secrets and to keys.
+ */
 export async function hasOldSetup(hub: Caches, db: Db, secret: string): Promise<boolean> {
   return hub.settings.unverified !== 'stop' && (await isOldSetup(db, hub.vault, secret));
 }

@@ -1,3 +1,12 @@
+/**
+ * Implements the basic rotation of a shared token. It stores the new version, switches hosts to it in batches, issues
+ * the assignments for each phase, and finally disables or destroys the version that is no longer used.
+ *
+ * A new rotation can supersede a running one. If callers must first move off the superseded rotation's new version, the
+ * new rotation waits in the `planned` phase while that version stays enabled for a limited time. This is called a
+ * recall.
+ */
+
 import { deadlineInForce } from '@rollcall/core/internal/awaited-value';
 import type { RunPolicy } from '@rollcall/core/internal/policy';
 import { decideRecall } from '@rollcall/core/internal/recall';
@@ -68,7 +77,10 @@ import { findReturnStep, withRefusals } from './return-hosts.ts';
 import { recordFinalTests } from './test-old-values.ts';
 import { type TokenView, viewToken } from './view-token.ts';
 
-/** The versions, assignments and evidence of a stored secret. The engine uses it through `secretRotator`, which adds the guards. */
+/**
+ * The `Rotator` for the versions, assignments and evidence of a stored secret. The engine uses it through
+ * `secretRotator`, which adds further safety checks.
+ */
 export const tokenRotator: Rotator<TokenView> = {
   check: async (hub, db, latest, input) => (await checkTokenStart(hub, db, latest, input)).rotation,
 
@@ -90,7 +102,8 @@ export const tokenRotator: Rotator<TokenView> = {
     if (value !== undefined) await storeNextVersion(hub, tx, rotation, value);
     if (isRepeated) await storeRotation(hub, tx, rotation, 'planned');
     else await insertRotation(tx, hub.vault, rotation);
-    // No other system has issued a key that signs or encrypts, so there is nothing to revoke.
+    // Record a supplied value, so that the operator is reminded to revoke the old one where it was issued. That does
+    // not apply to a key that signs or encrypts, because no other system has issued it.
     if (input.value !== undefined && kindOfSecret(hub.secrets, secret).isSent) await recordSupplied(hub, tx, rotation);
     await issueAssignments(hub, tx, secret, checked.hosts);
     return {
@@ -152,7 +165,8 @@ export const tokenRotator: Rotator<TokenView> = {
     // A host that is ahead would lose its newer tokens.
     const switchable = callers.filter(({ isAhead, switched }) => switched || isAhead !== true);
     const policy = planGrowth(rotation, participants, nowMs, heartbeatMs);
-    // Each further switch could restart another instance, which would drop its callers too.
+    // Do not switch more hosts while a restart has dropped callers. Each further switch could restart another instance,
+    // which would drop its callers too.
     const isSettling = policy.isSettling === true || unverified.some(isOpenDrop);
     return planBatch(rotation, switchable, { ...policy, isSettling, isUnattended: run?.unattended === true });
   },
@@ -167,7 +181,7 @@ export const tokenRotator: Rotator<TokenView> = {
   async enter(hub, tx, view, after) {
     const { rotation, participants } = view;
     if (isRehearsal(rotation)) await recordPhaseEnd(hub, tx, view, after);
-    // After a cancellation, callers still need the rest of the recall.
+    // Finish the recall only if the rotation continues. If it was canceled, callers still need the remaining time.
     if (rotation.phase === 'planned' && isRunning(after)) await endRecall(hub, tx, rotation);
     if (!isRunning(after)) await endVersions(hub, tx, after);
     if (after.phase === 'done') await recordFinalTests(hub, tx, view);
@@ -204,12 +218,15 @@ export const tokenRotator: Rotator<TokenView> = {
   },
 };
 
+/** Stores `value` as the rotation's new version, in the state `next`. */
 export function storeNextVersion(hub: Basics, tx: Tx, { secret, to }: Rotation, value: Uint8Array): Promise<void> {
   const fields = { secret, version: to, state: 'next', scheme: null, createdAtMs: hub.clock.now() } as const;
   return writeVersion(tx, hub.vault, createVersion(hub.vault, value, fields));
 }
 
-/** With a deadline, callers get only the time that hosts need to return. */
+/**
+ * If the rotation has a deadline, keeps the recalled versions enabled only for as long as hosts need to move off them.
+ */
 async function shortenRecall(
   hub: Basics,
   tx: Tx,
@@ -222,7 +239,10 @@ async function shortenRecall(
     await writeVersion(tx, hub.vault, { ...version, enabledUntilMs: Math.min(version.enabledUntilMs ?? 0, untilMs) });
 }
 
-/** Ends `running`. If callers may still send its new version, `real` starts in the phase in which they return. */
+/**
+ * Finishes the superseded rotation `running`, and returns its replacement `real`. If callers may still send the new
+ * version of `running` and must move off it, `real` starts in `planned` with a recall.
+ */
 async function takeOver(hub: Using<'evidence'>, tx: Tx, running: Rotation, real: Rotation): Promise<Rotation> {
   const keepsNewVersion = real.from === running.to;
   await endVersions(hub, tx, await supersede(hub, tx, running, keepsNewVersion ? 'done' : 'rolled_back'));
@@ -234,13 +254,18 @@ async function takeOver(hub: Using<'evidence'>, tx: Tx, running: Rotation, real:
   return { ...real, phase: 'planned' };
 }
 
+/** Disables every version of the secret that is temporarily enabled. */
 async function endRecall({ vault, clock }: Basics, tx: Tx, { secret }: Rotation): Promise<void> {
   for (const version of await listVersions(tx, vault, secret)) {
     if (version.enabledUntilMs !== null) await disableVersion(tx, vault, version, clock.now());
   }
 }
 
-/** Keeps one version in use and disables the other, or destroys it after a leak unless data may need it. */
+/**
+ * Finishes a rotation's versions: makes the one that stays current, and disables the other. After a leak, the other
+ * version is destroyed instead, unless stored data may need it. Also deletes the rotation's evidence, probes and scan
+ * request.
+ */
 export async function endVersions(hub: Using<'evidence'>, tx: Tx, rotation: Rotation): Promise<void> {
   const { secret, to } = rotation;
   const kept = stayingVersion(rotation);
@@ -267,7 +292,7 @@ export async function endVersions(hub: Using<'evidence'>, tx: Tx, rotation: Rota
   await hub.scans.forget(tx, secret);
 }
 
-/** How far the rotation of a shared token has come, and who still uses the old version. */
+/** Returns the progress of a shared token's rotation, and who still uses the old version. */
 function describeProgress(view: TokenView, hub: Using<'evidence'>): RotationProgress {
   const { rotation } = view;
   const participants = view.participants.filter((participant) => !isEvicted(participant));
@@ -281,7 +306,7 @@ function describeProgress(view: TokenView, hub: Using<'evidence'>): RotationProg
   const newestFirst = sources.sort((a, b) => b.atMs - a.atMs);
   const newest = keepFairly(newestFirst, limits.oldUseSources, ({ address }) => networkOf(address));
   const own = participants.find(({ kind }) => kind === 'replica')?.evidence ?? null;
-  // A rollback records another version, and starts later.
+  // Report no gap during a rollback, because it records uses of the other version, and starts recording later.
   const hasGap = retiringVersion(rotation) === rotation.from && hasGapSince(own, rotation.startedAtMs);
   return {
     ...showIssuer(rotation.secret, view.issuer, hub.clock.now(), rotation),
@@ -315,13 +340,16 @@ function describeProgress(view: TokenView, hub: Using<'evidence'>): RotationProg
   };
 }
 
-/** Total uses of the old version. Bounded, because a host can report any number. */
+/** Returns the total uses of the old version. The sum is capped, because a host can report any number. */
 function usesOf(participants: readonly Participant[]): number {
   const uses = participants.reduce((sum, { evidence }) => sum + (evidence?.uses ?? 0), 0);
   return Math.min(uses, Number.MAX_SAFE_INTEGER);
 }
 
-/** A program that waits for its restart still has the old version. */
+/**
+ * Returns whether the host has proven the new version and, in the switch phase, none of its programs still waits for a
+ * restart to load it.
+ */
 function hasSwitched(host: Participant, rotation: Rotation): boolean {
   const isWaiting = host.tokenFiles?.some(({ programs = [], isCurrent, path, restartsAtSwitch }) =>
     // An agent lists no programs for a managed file until it has observed its units.
@@ -332,7 +360,10 @@ function hasSwitched(host: Participant, rotation: Rotation): boolean {
   return withStores(host, rotation).provenVersion === rotation.to && !(isWaiting && rotation.phase === 'switch');
 }
 
-/** The readers of a store have not switched just because its agent has the new version. */
+/**
+ * Returns the host as not yet proven if, in the switch phase, it has a store that lacks the new version. The readers of
+ * a store have not switched just because its agent has.
+ */
 function withStores(host: Participant, { phase }: Rotation): Participant {
   const isUnwritten = phase === 'switch' && host.tokenFiles?.some(({ store, isCurrent }) => store && !isCurrent);
   return isUnwritten ? { ...host, provenVersion: null } : host;

@@ -1,4 +1,8 @@
-/** A shared token's rotation and the observations needed to advance it. */
+/**
+ * Builds the view of a shared token's rotation: a snapshot of its participants and callers, from which it derives the
+ * blockers (what prevents the phase from finishing) and the unverified items (what Rollcall cannot observe, and an
+ * operator must confirm). The rotation job decides its steps from this view, and `rotation status` shows it.
+ */
 
 import { findBlockersOf, withoutReturningCallers } from '@rollcall/core/internal/blockers';
 import { markLeaked } from '@rollcall/core/internal/leak-wording';
@@ -35,6 +39,7 @@ import { switchesTogether } from './switches-together.ts';
 
 export interface TokenView {
   readonly kind: SecretKind;
+  /** Access to the evidence from the secret's issuer, if it has one. */
   readonly counterpart: Counterpart;
   readonly rotation: Rotation;
   readonly participants: readonly Participant[];
@@ -44,12 +49,13 @@ export interface TokenView {
   /** Callers that may still need the retiring version, newest first. */
   readonly callersBehind: readonly Caller[];
   readonly issuer?: IssuerRecord | undefined;
-  /** Callers have yet to return from the version of a superseded rotation. */
+  /** Whether the rotation waits for callers to move off the new version of a rotation that it superseded (a recall). */
   readonly isRecalling?: boolean;
   /** A finished rotation is being rolled back, and callers wait until verifiers accept its old version again. */
   readonly isReenabling?: boolean;
 }
 
+/** Returns the current view of a rotation. Throws `store_unreadable` if a row that it needs is damaged. */
 export async function viewToken(hub: Using<'evidence'>, db: Db, rotation: Rotation): Promise<TokenView> {
   const evidence = await readEvidence(hub, db, rotation.secret, rotation);
   const { kind, counterpart, participants, callersBehind, excused } = evidence;
@@ -87,6 +93,10 @@ export async function viewToken(hub: Using<'evidence'>, db: Db, rotation: Rotati
   };
 }
 
+/**
+ * Collects what is known about a secret's participants, callers, dependents and accepted risks. `rotation` is `null` if
+ * there is none, as when `rotation plan` calls this.
+ */
 export async function readEvidence(
   hub: Using<'evidence'>,
   db: Db,
@@ -123,6 +133,7 @@ async function findCurrentVersion({ vault }: Caches, db: Db, secret: string): Pr
   return (await listVersions(db, vault, secret)).find(({ state }) => state === 'current')?.version;
 }
 
+/** Returns the blockers of the `planned` phase, in which callers must move off the version of a superseded rotation. */
 async function blockersOfRecall(
   hub: Using<'evidence'>,
   db: Db,

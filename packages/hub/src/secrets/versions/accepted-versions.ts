@@ -1,4 +1,9 @@
-/** Which versions of each secret the hub accepts at one moment, and the verifiers for them. */
+/**
+ * Computes which versions of each secret the hub accepts at a given time, and the lookup structures for verifying them.
+ * A version is accepted if its state and the rotation's phase allow it, its deadline has not passed, and the trust
+ * record (a file outside the database that survives a restore) does not reject it. `live-secrets.ts` caches the
+ * results.
+ */
 
 import { hash } from 'node:crypto';
 import { decodeUtf8 } from '@rollcall/core/bytes';
@@ -45,7 +50,10 @@ export interface SecretRows {
   readonly rotation: Rotation | undefined;
 }
 
-/** Throws `store_unreadable` if a row is damaged or an accepted version has no value. */
+/**
+ * Reads a secret with its versions and its newest rotation. Throws `store_unreadable` if the secret's row is missing, a
+ * row is damaged, or an accepted version has no value.
+ */
 export async function readSecret(db: Db, vault: Vault, name: string): Promise<SecretRows> {
   const secret = await findSecret(db, vault, name);
   if (secret === undefined) throw new RollcallError('store_unreadable', { table: 'secrets', row: name });
@@ -67,7 +75,9 @@ export interface AcceptedVersions {
   readonly untilMs: number;
 }
 
-/** The versions that are accepted now. The result is valid until `untilMs`. */
+/**
+ * Returns the versions that are accepted at `nowMs`. The result is valid until its `untilMs`, or until the rows change.
+ */
 export function prepareAccepted(secrets: readonly SecretRows[], nowMs: number, trust: RefusedValues): AcceptedVersions {
   const versions = new Map<string, readonly number[]>();
   const tokens = new Map<string, PresentedToken>();
@@ -101,18 +111,21 @@ export function prepareAccepted(secrets: readonly SecretRows[], nowMs: number, t
   };
 }
 
-/** An unknown secret has the version 0. */
+/**
+ * Returns the secret's current version, the version that will remain in use after its running rotation, and the
+ * accepted versions. An unknown secret has the version 0.
+ */
 export function stateOf(rows: SecretRows | undefined, accepted: readonly number[]): SecretState {
   const current = rows?.versions.find(({ state }) => state === 'current')?.version ?? 0;
   const staying = rows?.rotation !== undefined && isRunning(rows.rotation) ? stayingVersion(rows.rotation) : current;
   return { current, staying, accepted };
 }
 
-/** When versions of this secret stop being accepted. */
+/** Returns the times at which versions of this secret stop being accepted, including times in the past. */
 export function endsOf({ versions, rotation }: SecretRows, trust: RefusedValues): readonly number[] {
   const deadlineMs = rotation?.terms.deadlineMs;
   const ends = typeof deadlineMs === 'number' ? [deadlineMs] : [];
-  // A plain loop, because this runs before each refusal, and most versions have no end.
+  // Use a plain loop, because this runs before each refusal, and most versions do not expire.
   for (const { enabledUntilMs, digest } of versions) {
     const expiryMs = trust.expiryOf(digest);
     if (enabledUntilMs !== null) ends.push(enabledUntilMs);
@@ -121,16 +134,23 @@ export function endsOf({ versions, rotation }: SecretRows, trust: RefusedValues)
   return ends;
 }
 
+/** Returns the numbers of the versions whose values the trust record rejects. */
 export function refusedOf(versions: readonly VersionRecord[], trust: RefusedValues): readonly number[] {
   return versions.filter(({ value }) => value !== undefined && trust.refuses(value)).map(({ version }) => version);
 }
 
-/** The version that the hub answers with 503, because an unconfirmed clock has passed its deadline after a leak. */
+/**
+ * Returns the leaked old version if its deadline has passed only according to a clock that is not confirmed, and
+ * otherwise `undefined`. The hub neither accepts nor rejects this undecided version, and responds to it with 503.
+ */
 export function undecidedOf(rotation: Rotation | undefined, clock: HubClock): number | undefined {
   return rotation?.reason === 'leak' && clock.mayHavePassed(rotation.terms.deadlineMs) ? rotation.from : undefined;
 }
 
-/** Outside a rotation, returns the current version followed by any re-enabled version. */
+/**
+ * Returns the versions that the database accepts: those of the running rotation's phase, or else the current version
+ * followed by any version that is temporarily enabled.
+ */
 function acceptedTokens({ versions, rotation }: SecretRows, nowMs: number): readonly number[] {
   const running = rotation !== undefined && isRunning(rotation) ? rotation : null;
   if (running !== null && !hasRoomForEnabled(running, nowMs)) {
@@ -148,7 +168,7 @@ function assertUsable({ secret, versions }: SecretRows, accepted: readonly numbe
   createTokenVerifier({ current, ...(next === undefined ? {} : { next }), weak: secret.weak, allowsSpaces: true });
 }
 
-/** `version` must be accepted. */
+/** Describes a version with its current role. The version must be an accepted one. */
 export function toPresented(rows: SecretRows, version: number): PresentedToken {
   return { secret: rows.secret.name, version, kind: roleOf(rows, version) };
 }
@@ -169,7 +189,9 @@ function textOf(secret: string, versions: readonly VersionRecord[], version: num
   return text;
 }
 
-/** A digest, so that the time of a lookup reveals nothing about an accepted token. */
+/**
+ * Returns the key for looking up a token. It is a digest, so that a lookup's duration reveals nothing about a token.
+ */
 export function lookupKeyOf(token: string): string {
   return hash('sha256', token.trim(), 'binary');
 }

@@ -1,4 +1,8 @@
-/** Decides which kind a credential has. The facts come from the cache, or from the database through `kinds/read-kind.ts`. */
+/**
+ * Decides the kind of a credential, such as a token that programs send, a signing key or a database login. The kind
+ * determines the rules for its rotation. The facts come from the cache, or from the database through
+ * `kinds/read-kind.ts`.
+ */
 import { isDisabling } from '@rollcall/core/auth-methods';
 import type { IssuerState } from '@rollcall/core/internal/awaited-value';
 import { chooseKind, type SecretKind } from '@rollcall/core/internal/secret-kinds';
@@ -26,9 +30,11 @@ export function decideKind(
 }
 
 /**
- * Returns the kind of a secret from the cache, for requests. That leaves out the issuer's reports and the values, which show
- * whether an operator creates the versions. So take `name`, `source` and `unsupported` from `readCredentialKind` where that
- * matters. Programs for 0.3.0 pass a cache without these methods.
+ * Returns the kind of a secret using only the cache, which is fast enough for handling requests. It ignores the
+ * issuer's reports and the secret's values, which show whether an operator creates the versions. Where that matters,
+ * take `name`, `source` and `unsupported` from `readCredentialKind` instead.
+ *
+ * The methods of `secrets` are optional, because programs written for Rollcall 0.3.0 pass a cache without them.
  */
 export function kindOfSecret(
   secrets: Partial<Pick<LiveSecrets, 'declaration' | 'isIssued'>>,
@@ -37,6 +43,7 @@ export function kindOfSecret(
   const declaration = secrets.declaration?.(secret);
   if (!secrets.isIssued?.(secret)) return decideKind(undefined, [], declaration);
   if ((declaration?.use ?? 'sent') === 'sent') return decideKind({}, []);
-  // Only a damaged or forged row gives another use an issuer. Either row may be the wrong one, so both protections apply.
+  // Only a secret that is sent can have an issuer, so either the declaration or the issuer record is damaged or forged.
+  // It is unknown which, so apply the protections of both.
   return { ...decideKind(undefined, [], declaration), isCheckedElsewhere: true };
 }

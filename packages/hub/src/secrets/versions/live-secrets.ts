@@ -1,6 +1,8 @@
 /**
- * Caches the currently accepted versions of each secret, so that requests need no disk access. The database is the only
- * source. Every verification checks deadlines against the hub's clock.
+ * The hub's in-memory cache of all secrets, with their versions, newest rotations, policies and declarations. It lets
+ * the hub verify tokens without disk access. The cache is loaded only from the database: by a background job, and
+ * before any write transaction that would otherwise see an outdated cache. Every verification checks deadlines against
+ * the hub's clock, so a version expires on time without a reload.
  */
 
 import { hash } from 'node:crypto';
@@ -42,38 +44,46 @@ import { listSecretNames, MASTER, type RefusedValues, type VersionRecord } from 
 export type { PresentedToken } from './accepted-versions.ts';
 
 /**
- * If the database becomes unreadable, cached versions stay valid for `limits.cachedAcceptanceMs`; then verification
- * throws `unavailable`. It also throws that for a leaked version that has expired only according to an unconfirmed wall
- * clock.
+ * The cache of secrets. If the database becomes unreadable, cached versions stay valid for `limits.cachedAcceptanceMs`,
+ * and after that, verification throws `unavailable`. It also throws `unavailable` for a leaked version that has expired
+ * only according to an unconfirmed wall clock.
  */
 export interface LiveSecrets {
+  /** Reads the secrets from the database. A damaged secret is listed in `unreadable`, and does not fail the reload. */
   reload(): Promise<void>;
-  /** Call before a refusal. Reads the secrets again if they have changed. */
+  /** Reloads the secrets if they have changed. Call it before refusing a token, which may be newer than the cache. */
   catchUp(): Promise<void>;
   /** Call before setting the clock back. Until the next reload, versions that have expired by now stay expired. */
   freezeTime(): void;
   /** Monotonic time of the last sync with the database. */
   readonly asNewAtMs: number;
-  /** The master key version from which the host's token was derived. Throws `unauthenticated`. */
+  /** Returns the master key version from which the host's token was derived. Throws `unauthenticated`. */
   verifyBearer(host: string, incarnation: number, presented: string): { readonly version: number };
-  /** Throws `unauthenticated`. */
+  /**
+   * Returns the secret and version of an accepted shared token. Throws `unauthenticated` for any other value, or
+   * `unavailable` if the value could belong to a damaged secret.
+   */
   verifyToken(presented: string): PresentedToken;
+  /** Returns whether the version is accepted now. Throws `unavailable` if the hub cannot tell. */
   isAccepted(secret: string, version: number): boolean;
-  /** `undefined` unless the version is accepted. */
+  /** Returns the version with its role if it is accepted, and otherwise `undefined`, also if the hub cannot tell. */
   acceptedToken(secret: string, version: number): PresentedToken | undefined;
   /** Whether the secret has an issuer, even if that record is damaged. */
   isIssued(secret: string): boolean;
   policies(): LivePolicies;
   /** The newest cutover of each secret that has had one. */
   cutovers(): ReadonlyMap<string, Cutover>;
-  /** A transaction sees every declaration that was committed before it began. */
+  /**
+   * Returns what operators have declared about the secret. A write transaction sees every declaration that was
+   * committed before it began.
+   */
   declaration(secret: string): LiveDeclaration;
   /**
-   * Changes when a version, a rotation or the list of issuers changes, and when a version expires. `null` while a secret
-   * is unreadable, or an unconfirmed clock leaves a deadline undecided.
+   * Returns a digest that changes when a version, a rotation or the list of issuers changes, and when a version
+   * expires. Returns `null` while a secret is unreadable, or while an unconfirmed clock leaves a deadline undecided.
    */
   stamp(): string | null;
-  /** Whether a token of the hub has, or had, this value. */
+  /** Returns whether any version of any secret has this value, or had it before it was destroyed. */
   isKnownToken(presented: string): boolean;
   /** Returns the version of a shared token with this value, even if it is disabled or destroyed. */
   findToken(presented: string): VersionOf | undefined;
@@ -82,7 +92,7 @@ export interface LiveSecrets {
   stateOf(secret: string): SecretState;
   /** The accepted versions, newest first. Empty if the secret is unreadable. */
   accepts(secret: string): readonly number[];
-  /** Throws `store_unreadable` if there is no such value. */
+  /** Returns a version with its value. Throws `store_unreadable` if the version is unknown or destroyed. */
   read(secret: string, version: number): VersionRecord & { readonly value: NonNullable<VersionRecord['value']> };
   /** The versions whose values are kept, although they are not accepted. */
   disabled(secret: string): readonly number[];
@@ -96,7 +106,7 @@ export interface LiveSecrets {
   masterVersion(state: 'current' | 'previous'): MasterVersionRecord | undefined;
   /** The names of the shared tokens. */
   tokens(): readonly string[];
-  /** The newest rotation, running or ended. */
+  /** The secret's newest rotation, running or finished, or `undefined` if it has none. */
   rotation(secret: string): Rotation | undefined;
   /** The version that the running rotation is retiring; `null` outside a rotation. */
   retiring(secret: string): number | null;
@@ -110,7 +120,7 @@ export interface LiveSecrets {
 
 export type VersionOf = Pick<VersionRecord, 'secret' | 'version'>;
 
-interface HeldSecret {
+interface CachedSecret {
   /** The last rows read successfully, if any. */
   readonly rows: SecretRows | undefined;
   /** Monotonic time since which this secret has been unreadable; `null` if it is readable. */
@@ -125,11 +135,12 @@ interface Stamp {
   readonly leaks: readonly Rotation[];
 }
 
+/** Creates an empty cache. Call `reload` before using it. */
 export function createLiveSecrets(
   deps: Tables & { readonly clock: HubClock; readonly trust: RefusedValues },
 ): LiveSecrets {
   const { db, vault, clock, trust } = deps;
-  let held: ReadonlyMap<string, HeldSecret> = new Map();
+  let cached: ReadonlyMap<string, CachedSecret> = new Map();
   let issued: ReadonlySet<string> = new Set();
   let policies: LivePolicies = { bySecret: new Map(), shortestPeriodMs: Number.POSITIVE_INFINITY };
   let cutovers: ReadonlyMap<string, Cutover> = new Map();
@@ -138,7 +149,7 @@ export function createLiveSecrets(
   let names: readonly string[] = [];
   let damaged: readonly string[] = [];
   let byDigest: ReadonlyMap<string, VersionRecord> | undefined;
-  let heldVersion = 0;
+  let loadedChange = 0;
   let asNewAtMs = Number.NEGATIVE_INFINITY;
   /** Monotonic time since which the database has been unreadable; `null` if it is readable. */
   let unreadableSince: number | null = Number.NEGATIVE_INFINITY;
@@ -146,8 +157,8 @@ export function createLiveSecrets(
   let redactor = redactorOf([]);
   let frozenAtMs: number | undefined;
 
-  const readOne = async (tx: Db, name: string, mark: string | undefined): Promise<HeldSecret> => {
-    const before = held.get(name);
+  const readOne = async (tx: Db, name: string, mark: string | undefined): Promise<CachedSecret> => {
+    const before = cached.get(name);
     if (mark !== undefined && before?.mark === mark) return before;
     const rows = await awaitOrUnreadable(readSecret(tx, vault, name));
     if (rows !== 'unreadable') return { rows, unreadableSince: null, mark };
@@ -161,7 +172,7 @@ export function createLiveSecrets(
       await readSnapshot(from, async (tx) => {
         const version = await readLastChange(tx, EVERY_HOST);
         await trust.readLiftedBans(tx);
-        const next = new Map<string, HeldSecret>();
+        const next = new Map<string, CachedSecret>();
         const marks = await readRowMarks(tx);
         for (const name of await listSecretNames(tx)) next.set(name, await readOne(tx, name, marks.get(name)));
         const withIssuer = await keyedRecord('issuer').listIds(tx);
@@ -172,7 +183,7 @@ export function createLiveSecrets(
         const followTime = await clock.prepareToFollow(tx);
         // Swap only after reading everything, so that no request is refused during a reload.
         followTime();
-        held = next;
+        cached = next;
         redactor = redactorOf(rows(), redactor);
         names = [...next.keys()].filter((name) => name !== MASTER);
         issued = new Set(withIssuer);
@@ -182,7 +193,7 @@ export function createLiveSecrets(
         leaked = nextLeaked;
         damaged = [...next].flatMap(([name, secret]) => (secret.unreadableSince === null ? [] : [name]));
         byDigest = undefined;
-        heldVersion = version;
+        loadedChange = version;
         prepared = undefined;
       });
       // A reload that began before `freezeTime` may have read the old deadlines.
@@ -197,7 +208,7 @@ export function createLiveSecrets(
   };
 
   /** Persists the time before an expired version is refused, so that a restart cannot revive the version. */
-  const recordEnds = async () => {
+  const saveTimeAfterExpiry = async () => {
     const now = clock.now();
     const deadlines = rows().flatMap((secret) => endsOf(secret, trust));
     if (deadlines.some((ms) => ms > clock.savedMs && ms <= now)) await clock.save(db);
@@ -205,9 +216,9 @@ export function createLiveSecrets(
 
   const isTooOld = (since: number | null) => since !== null && clock.monotonic() - since >= limits.cachedAcceptanceMs;
   const isUnknown = (secret: string) =>
-    isTooOld(unreadableSince) || isTooOld(held.get(secret)?.unreadableSince ?? null);
+    isTooOld(unreadableSince) || isTooOld(cached.get(secret)?.unreadableSince ?? null);
 
-  const rows = () => [...held.values()].flatMap((secret) => secret.rows ?? []);
+  const rows = () => [...cached.values()].flatMap((secret) => secret.rows ?? []);
 
   const findVersion = (presented: string): VersionRecord | undefined => {
     byDigest ??= new Map(
@@ -223,7 +234,7 @@ export function createLiveSecrets(
   };
 
   const isUndecided = (secret: string, version: number): boolean =>
-    undecidedOf(held.get(secret)?.rows?.rotation, clock) === version;
+    undecidedOf(cached.get(secret)?.rows?.rotation, clock) === version;
 
   const assertDecided = (secret: string, version: number): void => {
     if (isUndecided(secret, version)) throw new RollcallError('unavailable', { because: 'hub_time_unconfirmed' });
@@ -233,7 +244,7 @@ export function createLiveSecrets(
   const computeStamp = ({ versions }: AcceptedVersions): Stamp => ({
     digest: hash(
       'sha256',
-      JSON.stringify([...held].map(([name, { mark }]) => [mark, versions.get(name), issued.has(name)])),
+      JSON.stringify([...cached].map(([name, { mark }]) => [mark, versions.get(name), issued.has(name)])),
     ),
     leaks: rows().flatMap(({ rotation }) =>
       rotation?.reason === 'leak' && versions.get(rotation.secret)?.includes(rotation.from) ? [rotation] : [],
@@ -242,7 +253,7 @@ export function createLiveSecrets(
 
   trust.onAdopted(reload);
   beforeWrites(db, async (tx) => {
-    if ((await readLastChange(tx, EVERY_HOST)) !== heldVersion) await reload(tx);
+    if ((await readLastChange(tx, EVERY_HOST)) !== loadedChange) await reload(tx);
   });
 
   return {
@@ -257,10 +268,10 @@ export function createLiveSecrets(
     catchUp: createSharedRun(async () => {
       const beganAtMs = clock.monotonic();
       const isWhole = unreadableSince === null && damaged.length === 0;
-      if (!isWhole || frozenAtMs !== undefined || (await readLastChange(db, EVERY_HOST)) !== heldVersion)
+      if (!isWhole || frozenAtMs !== undefined || (await readLastChange(db, EVERY_HOST)) !== loadedChange)
         await reload();
       else asNewAtMs = beganAtMs;
-      await recordEnds();
+      await saveTimeAfterExpiry();
     }),
 
     get asNewAtMs() {
@@ -281,7 +292,7 @@ export function createLiveSecrets(
         assertDecided(found.secret, found.version);
         return found;
       }
-      // The presented value may be one that the hub cannot read.
+      // If a shared token is damaged, the presented value may be that token, so do not report it as wrong.
       const isWhole = damaged.every((name) => name === MASTER);
       throw isWhole ? new RollcallError('unauthenticated') : unreadable('tokens');
     },
@@ -293,7 +304,7 @@ export function createLiveSecrets(
     },
 
     acceptedToken(secret, version) {
-      const found = held.get(secret)?.rows;
+      const found = cached.get(secret)?.rows;
       if (found === undefined || isUnknown(secret) || isUndecided(secret, version)) return undefined;
       return prepareNow().versions.get(secret)?.includes(version) ? toPresented(found, version) : undefined;
     },
@@ -323,7 +334,7 @@ export function createLiveSecrets(
 
     redact: (text) => redactor.redact(text),
 
-    stateOf: (secret) => stateOf(held.get(secret)?.rows, prepareNow().versions.get(secret) ?? NONE),
+    stateOf: (secret) => stateOf(cached.get(secret)?.rows, prepareNow().versions.get(secret) ?? NONE),
 
     accepts(secret) {
       if (isUnknown(secret)) return NONE;
@@ -334,7 +345,7 @@ export function createLiveSecrets(
     },
 
     read(secret, version) {
-      const found = held.get(secret)?.rows?.versions.find((candidate) => candidate.version === version);
+      const found = cached.get(secret)?.rows?.versions.find((candidate) => candidate.version === version);
       if (found?.value === undefined) {
         throw new RollcallError('store_unreadable', { table: 'secret_versions', row: `${secret}/${version}` });
       }
@@ -343,11 +354,11 @@ export function createLiveSecrets(
 
     disabled(secret) {
       const accepted = prepareNow().versions.get(secret) ?? NONE;
-      const kept = (held.get(secret)?.rows?.versions ?? []).filter(({ value }) => value !== undefined);
+      const kept = (cached.get(secret)?.rows?.versions ?? []).filter(({ value }) => value !== undefined);
       return kept.map(({ version }) => version).filter((version) => !accepted.includes(version));
     },
 
-    versions: (secret) => held.get(secret)?.rows?.versions ?? [],
+    versions: (secret) => cached.get(secret)?.rows?.versions ?? [],
 
     masterKey(version) {
       const found = prepareNow().masterVersions.find((candidate) => candidate.version === version);
@@ -359,18 +370,18 @@ export function createLiveSecrets(
 
     tokens: () => names,
 
-    rotation: (secret) => held.get(secret)?.rows?.rotation,
+    rotation: (secret) => cached.get(secret)?.rows?.rotation,
 
     retiring(secret) {
-      const rotation = held.get(secret)?.rows?.rotation;
+      const rotation = cached.get(secret)?.rows?.rotation;
       return rotation === undefined || !isRunning(rotation) ? null : retiringVersion(rotation);
     },
 
-    refused: (secret) => refusedOf(held.get(secret)?.rows?.versions ?? [], trust),
+    refused: (secret) => refusedOf(cached.get(secret)?.rows?.versions ?? [], trust),
 
     unreadable: () => damaged,
 
-    weak: () => [...held].flatMap(([name, { rows }]) => (rows?.secret.weak === true ? [name] : [])),
+    weak: () => [...cached].flatMap(([name, { rows }]) => (rows?.secret.weak === true ? [name] : [])),
   };
 }
 

@@ -1,4 +1,8 @@
-/** Secrets that Rollcall rotates, and their numbered versions with encrypted values. The master key is the secret `master`. */
+/**
+ * Reads and writes the secrets that Rollcall manages, and their numbered versions, whose values are stored encrypted.
+ * The master key is the secret `master`. Rows are sealed when they are written and verified when they are read. Unless
+ * a function says that it does not verify rows, a damaged row makes it throw `store_unreadable`.
+ */
 
 import { RollcallError } from '@rollcall/core/errors';
 import { versionRulesOf } from '@rollcall/core/internal/secret-kinds';
@@ -27,8 +31,8 @@ export interface SecretRecord {
 }
 
 /**
- * At most one version has each state, except `disabled` and `destroyed`. The previous master key version verifies until
- * its rotation's deadline.
+ * One version of a secret. At most one version has each state, except `disabled` and `destroyed`. The previous master
+ * key version is accepted until its rotation's deadline.
  */
 export interface VersionRecord extends TokenVersion {
   readonly secret: string;
@@ -36,19 +40,24 @@ export interface VersionRecord extends TokenVersion {
   readonly scheme: MasterScheme | null;
   /** `undefined` once destroyed. */
   readonly value: SecretBytes<SecretKind> | undefined;
-  /** Keyed, so that a stolen database cannot be searched for a value. It stays after the value is destroyed. */
+  /**
+   * A digest of the value, which remains after the value is destroyed. It is keyed, so that a stolen database cannot be
+   * searched for a value.
+   */
   readonly digest: Uint8Array;
   readonly createdAtMs: number;
 }
 
 type SecretKind = 'master' | 'token';
 
+/** Returns the database location to which the encryption of a version's value is bound. */
 export const versionPlace = (secret: string, version: number): Place => ({
   table: 'secret_versions',
   row: `${secret}/${version}`,
   column: 'value',
 });
 
+/** Returns the secret with this name, or `undefined` if there is none. */
 export const findSecret: KeyedReader<SecretRecord | undefined> = keyedReader(
   compileOnce((db, names: readonly string[]) => db.selectFrom('secrets').selectAll().where('name', 'in', names)),
   (row, name) => row.name === name,
@@ -59,28 +68,35 @@ export const findSecret: KeyedReader<SecretRecord | undefined> = keyedReader(
   },
 );
 
-/** The master key comes first. Not verified, so that one corrupt row does not hide the other secrets. */
+/**
+ * Returns the names of all secrets, sorted, with the master key first. Does not verify the rows, so that one corrupt
+ * row does not hide the other secrets.
+ */
 export async function listSecretNames(db: Db): Promise<string[]> {
   const names = (await db.selectFrom('secrets').select('name').orderBy('name').execute()).map(({ name }) => name);
   return names.includes(MASTER) ? [MASTER, ...names.filter((name) => name !== MASTER)] : names;
 }
 
+/** Like `listSecretNames`, without the master key. */
 export async function listTokenNames(db: Db): Promise<string[]> {
   return (await listSecretNames(db)).filter((name) => name !== MASTER);
 }
 
-/** Not verified, like `listSecretNames`. */
+/** Returns whether a secret with this name exists and is not the master key. Does not verify the row. */
 export async function isStoredToken(db: Db, name: string): Promise<boolean> {
   const row = await db.selectFrom('secrets').select('name').where('name', '=', name).executeTakeFirst();
   return row !== undefined && name !== MASTER;
 }
 
+/** Inserts or replaces the secret's own row. Does not change its versions. */
 export async function writeSecret(tx: Tx, vault: Vault, { name, weak, createdAtMs }: SecretRecord): Promise<void> {
   const row = sealRow<SecretsTable>(vault, 'secrets', { name, weak: weak ? 1 : 0, created_at: createdAtMs });
   await upsertRows(tx, 'secrets', ['name'], [row]);
 }
 
-/** Oldest first. Throws `store_unreadable` if one of them cannot be trusted. */
+/**
+ * Returns all versions of a secret, oldest first, with decrypted values. Throws `store_unreadable` if one is damaged.
+ */
 export const listVersions: KeyedReader<readonly VersionRecord[]> = keyedReader(
   readVersionRows,
   (row, secret) => row.secret === secret,
@@ -93,10 +109,12 @@ export const listVersions: KeyedReader<readonly VersionRecord[]> = keyedReader(
   },
 );
 
-/** It keeps no value alive, so a destroyed secret does not stay here. */
+/**
+ * Caches the decrypted versions for each array of rows. The references are weak, so destroyed values do not stay here.
+ */
 const opened = new WeakMap<object, { readonly vault: Vault; readonly versions: WeakRef<readonly VersionRecord[]> }>();
 
-/** A new version does not change the rows of the others. */
+/** Caches each decrypted row separately, because adding a version does not change the rows of the others. */
 const openKnownVersion = openOnce(({ secret, version }: SecretVersionsTable) => `${secret}/${version}`, openVersion);
 
 function openVersion(vault: Vault, stored: SecretVersionsTable): VersionRecord {
@@ -150,7 +168,9 @@ export async function writeVersion(tx: Tx, vault: Vault, record: VersionRecord):
   await upsertRows(tx, 'secret_versions', ['secret', 'version'], [row]);
 }
 
-/** Verifiers refuse the version from now on. Its value is kept, so that an operator can enable it again. */
+/**
+ * Stores the version as disabled, so that verifiers reject it. Its value is kept, so an operator can enable it again.
+ */
 export function disableVersion(tx: Tx, vault: Vault, record: VersionRecord, nowMs: number): Promise<void> {
   return writeVersion(tx, vault, { ...record, state: 'disabled', disabledAtMs: nowMs, enabledUntilMs: null });
 }
@@ -170,12 +190,15 @@ export async function deleteSecretRows(tx: Tx, name: string): Promise<void> {
   await tx.deleteFrom('secrets').where('name', '=', name).execute();
 }
 
-/** The name of the secret that has, or had, a value with this digest; `undefined`: none. */
+/**
+ * Returns the name of the secret that has, or had, a value with this digest, or `undefined`. Does not verify the row.
+ */
 export async function findSecretByDigest(db: Db, digest: Uint8Array): Promise<string | undefined> {
   const row = await db.selectFrom('secret_versions').select('secret').where('digest', '=', digest).executeTakeFirst();
   return row?.secret;
 }
 
+/** Returns the secret with this name. Throws `secret_unknown` if there is none. */
 export async function readSecret(hub: { readonly vault: Vault }, db: Db, name: string): Promise<SecretRecord> {
   const secret = await findSecret(db, hub.vault, name);
   if (secret !== undefined) return secret;
@@ -186,11 +209,14 @@ export async function readSecret(hub: { readonly vault: Vault }, db: Db, name: s
 
 /** Secret values that the hub rejects even if its database accepts them, because the database may be an older copy. */
 export interface RefusedValues {
+  /** Returns whether the trust record, a file outside the database, rejects this value. */
   refuses(value: SecretBytes): boolean;
-  /** When the hub starts to reject the version with this digest, regardless of the database. */
+  /** Returns when the hub starts to reject the version with this digest, regardless of the database, if ever. */
   expiryOf(digest: Uint8Array): number | undefined;
-  /** Call before caching rows, in the same transaction. Stops rejecting what an operator has resumed or enabled. */
+  /**
+   * Stops rejecting values that an operator has allowed again. Call it before caching rows, in the same transaction.
+   */
   readLiftedBans(tx: Db): Promise<void>;
-  /** Calls `reload` after adopting the rejections of another replica. */
+  /** Registers `reload`, to be called after this replica has adopted another replica's rejections. */
   onAdopted(reload: () => unknown): void;
 }

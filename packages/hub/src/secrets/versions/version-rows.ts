@@ -1,6 +1,7 @@
 /**
- * Reads the unverified rows of versions, oldest first. Destroyed versions keep their rows, and each step of a rotation
- * needs them. So while no column of a row differs, a reader gets the same array again, and can keep what it has derived.
+ * Reads the raw, unverified rows of secret versions, and avoids fetching them again while they are unchanged. Destroyed
+ * versions keep their rows, and each step of a rotation needs all of them. As long as no column of any row differs, the
+ * caller receives the same array again, and can reuse what it has derived from it.
  */
 import { PostgresAdapter, sql } from 'kysely';
 import { compileOnce } from '../../database/compile-once.ts';
@@ -9,7 +10,9 @@ import type { Db, SecretVersionsTable } from '../../database/schema.ts';
 
 type Rows = SecretVersionsTable[];
 
-/** Of these secrets, or of all. Do not change the result. */
+/**
+ * Returns the version rows of these secrets, or of all secrets, oldest first. The result is shared: do not modify it.
+ */
 export function readVersionRows(db: Db, secrets?: readonly string[]): Promise<Rows> {
   if (db.getExecutor().adapter instanceof PostgresAdapter) return readUnlessSame(db, secrets);
   return secrets === undefined ? selectAll(db) : selectOf(db, secrets);
@@ -20,11 +23,14 @@ const versions = (db: Db) =>
 const selectAll = compileOnce(versions);
 const selectOf = compileOnce((db, secrets: readonly string[]) => versions(db).where('secret', 'in', secrets));
 
-/** By the names of the secrets. A digest identifies the content, so databases can share this. */
+/**
+ * The last rows read from PostgreSQL, keyed by the names of the secrets. The digest identifies the content, so several
+ * databases can share this cache.
+ */
 const lastRead = new Map<string | undefined, { readonly digest: string; readonly rows: Rows }>();
 const MOST_KEPT = 2_000;
 
-/** The server digests every column of every row, and sends the rows only if the digest is new. */
+/** Has PostgreSQL compute a digest of every column of every row, and send the rows only if the digest has changed. */
 async function readUnlessSame(db: Db, secrets: readonly string[] | undefined): Promise<Rows> {
   const key = secrets?.join();
   const known = lastRead.get(key);
@@ -47,7 +53,7 @@ async function readUnlessSame(db: Db, secrets: readonly string[] | undefined): P
   return rows;
 }
 
-/** The MAC of a row covers all of its columns. */
+/** Removes the extra column, because a row's MAC is verified over all of its columns. */
 function withoutDigest(found: SecretVersionsTable & { readonly rows_digest: string }): SecretVersionsTable {
   const { rows_digest: _digest, ...row } = found;
   return row;
