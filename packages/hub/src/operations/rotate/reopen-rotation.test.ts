@@ -255,7 +255,7 @@ describe('the rollback of a finished rotation', () => {
   it.each([
     ['before callers have returned', 0, 2],
     ['after callers have returned', 3, 1],
-  ])('gives way to a leak %s', async (_when, wait, from) => {
+  ])('is superseded by a rotation after a leak %s', async (_when, wait, from) => {
     await rollBack();
     await rounds(wait);
     const started = await rotateSecret(hub, {
@@ -322,14 +322,14 @@ describe('a refused rollback of a finished rotation', () => {
   it.each([
     ['a leak', 'leak', 'version_leaked'],
     ['a deadline', 'planned', 'no_rollback'],
-  ] as const)('follows %s', async (_what, reason, code) => {
+  ] as const)('occurs after %s', async (_what, reason, code) => {
     await create();
     await rotate({ reason, deadlineMs: hub.clock.now() + HOUR_MS });
     await expectRefusal(code);
     await expectLaterRollback();
   });
 
-  it('follows the destruction of the old version', async () => {
+  it('occurs after the destruction of the old version', async () => {
     await create();
     await rotate();
     await destroyDisabledVersion(hub, 'fleet', 1, operator);
@@ -337,7 +337,7 @@ describe('a refused rollback of a finished rotation', () => {
     await expectLaterRollback();
   });
 
-  it('follows an eviction before the rotation, even if the host has been removed since', async () => {
+  it('occurs if a host was evicted before the rotation, even if the host has been removed since', async () => {
     await create();
     await evictHost(hub, hosts.pop()?.id ?? '', false, operator);
     await removeHost(hub, 'b', operator);
@@ -347,7 +347,7 @@ describe('a refused rollback of a finished rotation', () => {
     await expectLaterRollback();
   });
 
-  it('follows an eviction after the rotation, unless the host never had the secret', async () => {
+  it('occurs if a host was evicted after the rotation, unless the host never had the secret', async () => {
     await create(OLD_TOKEN, { usedBy: ['a', 'b'] });
     await joinNew(hub, 'c');
     await rotate();
@@ -358,7 +358,7 @@ describe('a refused rollback of a finished rotation', () => {
     await expectLaterRollback(2);
   });
 
-  it('follows an eviction that an earlier release has only audited', async () => {
+  it('occurs after an eviction that an earlier release has only audited', async () => {
     await create();
     await rotate();
     await evictHost(hub, hosts.pop()?.id ?? '', false, operator);
@@ -367,7 +367,7 @@ describe('a refused rollback of a finished rotation', () => {
     await expectLaterRollback(2);
   });
 
-  it('follows the compromise of a host', async () => {
+  it('occurs after the compromise of a host', async () => {
     await create();
     const id = await rotate();
     expect(await isOffered()).toBe(true);
@@ -375,14 +375,14 @@ describe('a refused rollback of a finished rotation', () => {
     expect(await rollBack(id)).toBe('version_exposed');
   });
 
-  it('concerns any rotation but the latest', async () => {
+  it('occurs for any rotation but the latest', async () => {
     await create();
     const first = await rotate();
     const second = await rotate();
     expect([await rollBack(first), await rollBack(second)]).toEqual(['no_rollback', 'done']);
   });
 
-  it('follows a rehearsal, and names the command that still works', async () => {
+  it('occurs after a rehearsal, and suggests the command that still works', async () => {
     await create();
     const id = await rotate();
     await startRehearsal(hub, { secret: 'fleet', observeMs: heartbeatMs }, operator);
@@ -394,7 +394,7 @@ describe('a refused rollback of a finished rotation', () => {
     await enableVersion(hub, 'fleet', { version: 1, forMs: HOUR_MS }, operator);
   });
 
-  it('lasts while a third version is enabled', async () => {
+  it('occurs while a third version is enabled', async () => {
     await create();
     await rotate();
     await rotate();
@@ -404,7 +404,7 @@ describe('a refused rollback of a finished rotation', () => {
     expect(await rollBack()).toBe('done');
   });
 
-  it('concerns a secret with an issuer', async () => {
+  it('occurs for a secret with an issuer', async () => {
     await create();
     await rotate();
     expect(await isOffered()).toBe(true);
@@ -415,7 +415,7 @@ describe('a refused rollback of a finished rotation', () => {
   it.each([
     [-HOUR_MS, 'version_revoked'],
     [HOUR_MS, 'done'],
-  ])('concerns a vendor’s key only once it has expired (%i ms)', async (leftMs, code) => {
+  ])('occurs for a vendor’s key only once it has expired (%i ms)', async (leftMs, code) => {
     await create(OLD_TOKEN, { expires: new Date(hub.clock.now() + 2 * HOUR_MS).toISOString() });
     await rotate({ value: 'the-next-key-that-the-vendor-has-issued', expires: 'never', exclude: ['replica:local'] });
     await hub.wall.advance(2 * HOUR_MS - leftMs);
@@ -479,7 +479,7 @@ describe('a restore that loses the rollback', () => {
     expect(sends()).toEqual([1, 1]);
   });
 
-  it('invents none for a version that was only enabled', async () => {
+  it('starts no rollback for a version that was only enabled', async () => {
     await rotate();
     backUp();
     await enableVersion(hub, 'fleet', { version: 1, forMs: HOUR_MS }, operator);

@@ -63,7 +63,7 @@ async function judgedIn(round: () => Promise<unknown>) {
   return ids;
 }
 
-it('judges the canary and one like host in each round of a waiting rotation, and none while it rests', async () => {
+it('evaluates the canary and one host per group in each round of a waiting rotation, and none while it rests', async () => {
   await reachObserve(false);
   const seen = new Set<string>();
   for (const _ of hosts) for (const id of await judgedIn(() => stepRotations(hub))) seen.add(id);
@@ -83,7 +83,7 @@ it('returns hosts in the next round after any service has refused the new versio
   expect(rotation()).toMatchObject({ phase: 'switch', pausedBecause: { refusedBy: 'web-8/api' } });
 });
 
-it('switches a host in the round after its return, while like hosts stay offline', async () => {
+it('switches a host in the round after its return, while the other hosts of its group stay offline', async () => {
   const online = hosts.slice(0, 2);
   await rotateSecret(hub, { secret: 'fleet', auto: 'all', batch: 1 });
   await rounds(12, { online });

@@ -101,7 +101,7 @@ describe('unattended', () => {
     ['off', 'accept'],
     ['to_disable', 'observe'],
     ['all', 'done'],
-  ] as const)('takes an operator’s rotation with auto %s to %s', async (auto, reached) => {
+  ] as const)('advances an operator’s rotation with auto %s to %s', async (auto, reached) => {
     await set({ unattended: true });
     await rotateSecret(hub, { secret: 'fleet', auto });
     expect(await run()).toBe(reached);
@@ -118,7 +118,7 @@ describe('unattended', () => {
 describe('allowed hours', () => {
   const untilMonday = (): number => Date.parse(MONDAY) - hub.clock.now();
 
-  it.each(['fleet', 'master'])('hold back a start of %s, which is not overdue', async (secret) => {
+  it.each(['fleet', 'master'])('delay a scheduled start of %s, without marking it as overdue', async (secret) => {
     await set({ every: '1s', ...weekdays }, secret);
     expect(await after(3 * HOUR_MS)).toMatchObject({ due: MONDAY, overdue: false, problem: null });
     // No hub runs during Monday's hours.
@@ -130,7 +130,7 @@ describe('allowed hours', () => {
     expect(await after(12 * HOUR_MS)).toMatchObject({ running: true });
   });
 
-  it('hold back a scheduled rehearsal', async () => {
+  it('delay a scheduled rehearsal', async () => {
     await set(weekdays);
     await scheduleRehearsals(hub, { secret: 'fleet', cron: '* * * * *' }, operator);
     await after(HOUR_MS);
@@ -146,7 +146,7 @@ describe('allowed hours', () => {
     expect(await after(12 * HOUR_MS)).toMatchObject({ due: MONDAY, overdue: true, problem: 'hosts_without_pin' });
   });
 
-  it.each(['accept', 'switch', 'observe'])('hold a run in %s, and call nobody', async (held) => {
+  it.each(['accept', 'switch', 'observe'])('keep a run in %s, and send no alert', async (held) => {
     await set({ every: '1s', unattended: true });
     await after(0);
     await run(16, held);
@@ -160,7 +160,7 @@ describe('allowed hours', () => {
     expect(await run()).toBe('done');
   });
 
-  it('yield to each advance of an operator', async () => {
+  it('do not prevent an operator from advancing a run', async () => {
     await startBySchedule({ unattended: true });
     await set(weekdays);
     expect(await run(4)).toBe('accept');
@@ -178,7 +178,7 @@ describe('allowed hours', () => {
     expect(await run(16, 'rolled_back')).toBe('rolled_back');
   });
 
-  it('never hold back a leak', async () => {
+  it('never delay a rotation after a leak', async () => {
     await set({ unattended: true, ...weekdays });
     await rotateSecret(hub, { secret: 'fleet', auto: 'all', reason: 'leak', deadlineMs: hub.clock.now() + HOUR_MS });
     expect(await run()).toBe('done');
@@ -188,7 +188,7 @@ describe('allowed hours', () => {
 describe('a period', () => {
   const firstDue = (): string => toTime(hub.secrets.read('fleet', 1).createdAtMs + 30 * DAY_MS);
 
-  it('counts from the current version, and anew from a rotation by hand', async () => {
+  it('counts from the current version, and restarts after a manual rotation', async () => {
     await set({ every: '30d', unattended: true });
     expect(await after(DAY_MS)).toMatchObject({ cron: '@every 30d', due: firstDue() });
     const { startedAtMs } = await rotateSecret(hub, { secret: 'fleet', auto: 'all' });
@@ -205,7 +205,7 @@ describe('a period', () => {
     expect(await after(0)).toMatchObject({ due: firstDue() });
   });
 
-  it('may be shorter than a run, but not hide one that never ends', async () => {
+  it('may be shorter than a run, but a run that never finishes still becomes overdue', async () => {
     await set({ every: '1s', quietWindow: '1h', unattended: true });
     await after(0);
     expect(await run(16, 'observe')).toBe('observe');
@@ -213,14 +213,14 @@ describe('a period', () => {
     expect(await after(3 * HOUR_MS)).toMatchObject({ overdue: true, problem: 'rotation_running' });
   });
 
-  it('still follows its run after a change', async () => {
+  it('still tracks its running rotation after it is changed', async () => {
     await startBySchedule({});
     expect(await run()).toBe('observe');
     await set({ every: '7d' });
     expect((await showPolicy(hub, 'fleet')).next).toMatchObject({ running: true, problem: 'advance_needed' });
   });
 
-  it('of seconds makes the hub look more often', async () => {
+  it('of seconds makes the hub check schedules more often', async () => {
     expect(scheduleCheckMs(hub)).toBe(30_000);
     await set({ every: '10s' });
     expect(scheduleCheckMs(hub)).toBe(1_000);

@@ -168,7 +168,7 @@ describe.each([
     await expectBack(host);
   });
 
-  it('is told to join again after 7 days, and gets numbers that it has not seen', async () => {
+  it('is told to join again after 7 days, and then receives a higher fencing number and revision', async () => {
     const numberOf = async (one: TestHost) =>
       (await one.heartbeat(hub, { body: { leaseHolder: one.instance } })).lease?.fencingNumber;
     expect(await numberOf(host)).toBe(1);
@@ -189,7 +189,7 @@ describe.each([
     await expectBack(host);
   });
 
-  it('needs `host rejoin` if it was evicted while it was away, and has no way back after a ban', async () => {
+  it('needs `host rejoin` if it was evicted while it was away, and cannot return after a ban', async () => {
     await stop(host);
     await evictHost(hub, host.id, false, operator);
     await purge();
@@ -228,7 +228,7 @@ describe.each([
   );
 });
 
-it('names a pool token that has ended', async () => {
+it('reports a pool token that is no longer valid', async () => {
   const next = await issuePoolToken(hub, 'web', { overlapMs: 0 }, operator);
   await expectRefusal(byToken('a'), 'unauthenticated', 'rollcall pool token web');
   await expectBack(await joinWith(hub, next.token, 'web-a'));
@@ -347,21 +347,24 @@ describe('a host that joined after the backup', () => {
     await expectRefusal(recover(hub, former), 'challenge_unopenable', 'with another key');
   });
 
-  it.each([false, true])('keeps a version that the restore has lost (the old one has ended: %s)', async (hasEnded) => {
-    backUp();
-    await byToken('a');
-    const leak = hasEnded && ({ reason: 'leak', deadlineMs: hub.clock.now() + 2 * MINUTE_MS } as const);
-    await rotateSecret(hub, { secret: 'api', ...leak });
-    await hub.wall.advance(2 * MINUTE_MS);
-    await stepRotations(hub);
-    const host = await byToken('b');
-    const held = host.tokens.get('api');
-    await restore();
-    await recover(hub, host);
-    await host.heartbeat(hub);
-    expect(hub.secrets.refused('api')).toEqual(hasEnded ? [1] : []);
-    expect([host.tokens.get('api') === held, (await listHostsAhead(hub)).get('api')]).toEqual([true, ['web-b']]);
-  });
+  it.each([false, true])(
+    'keeps a version that the restore has lost (the old one is rejected after a leak: %s)',
+    async (hasEnded) => {
+      backUp();
+      await byToken('a');
+      const leak = hasEnded && ({ reason: 'leak', deadlineMs: hub.clock.now() + 2 * MINUTE_MS } as const);
+      await rotateSecret(hub, { secret: 'api', ...leak });
+      await hub.wall.advance(2 * MINUTE_MS);
+      await stepRotations(hub);
+      const host = await byToken('b');
+      const held = host.tokens.get('api');
+      await restore();
+      await recover(hub, host);
+      await host.heartbeat(hub);
+      expect(hub.secrets.refused('api')).toEqual(hasEnded ? [1] : []);
+      expect([host.tokens.get('api') === held, (await listHostsAhead(hub)).get('api')]).toEqual([true, ['web-b']]);
+    },
+  );
 
   it.each<[string, () => Promise<unknown>]>([
     ['evicted', () => evictHost(hub, 'web-a', false, operator)],
@@ -403,7 +406,7 @@ describe('a host that joined after the backup', () => {
     expect(await codeOf(recover(hub, host))).toBe('host_forgotten');
   });
 
-  it.each(['four minutes', '`pool expire`'])('holds up a rotation across a restart, until %s', async (end) => {
+  it.each(['four minutes', '`pool expire`'])('blocks a rotation across a restart, until %s', async (end) => {
     const host = await byToken('a');
     backUp();
     await restore(() => host.heartbeat(hub));

@@ -122,7 +122,7 @@ describe.each([
     expect(await status('fleet')).toBe(ofFleet);
   });
 
-  it('does not take its waiting program for a copy after a later search of another secret', async () => {
+  it('does not mistake its waiting program for a copy after a later search of another secret', async () => {
     await rollBack({ returns });
     await rounds(4);
     await startRotation('other');

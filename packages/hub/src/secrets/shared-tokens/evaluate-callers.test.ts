@@ -86,7 +86,7 @@ async function forgetJob(): Promise<void> {
   await runJob(1);
 }
 
-it('settles a restarted pod by what it stored before a restart', async () => {
+it('settles a restarted pod using the history that the hub stored before its own restart', async () => {
   await rounds(WINDOW + 2, pod);
   hub = await hub.restart();
   await start();
@@ -94,7 +94,7 @@ it('settles a restarted pod by what it stored before a restart', async () => {
   expect(await status()).toBe('done');
 });
 
-it('awaits a job from before the start, names it once it is late, and ends after its fix', async () => {
+it('waits for a job that ran before the start, reports it if it sends the old version, and finishes after its fix', async () => {
   await runJob(1);
   await start();
   await rounds(2 * WINDOW);
@@ -159,7 +159,7 @@ it.each([
   ['its own address', '192.0.2.9', {}, 'done'],
   ['another address', '192.0.2.10', {}, 'observe awaited'],
   ['its own address, but may return', '192.0.2.9', { keepsKey: true }, 'observe awaited'],
-])('judges the caller of a pool host that leaves from %s', async (_name, address, how, expected) => {
+])('evaluates the caller of a pool host that leaves from %s', async (_name, address, how, expected) => {
   const host = await joinWith(hub, await addWebPool(hub), 'web-1');
   await runJob(1, address);
   await leave(hub, host, how);
@@ -269,7 +269,7 @@ describe('a forgotten curl job beside a correct one', () => {
     expect(await status()).toBe('done');
   });
 
-  it('still holds the rotation if it calls after that', async () => {
+  it('still blocks the rotation if it calls after that', async () => {
     await rounds(4, correct);
     await runForgotten();
     await rounds(6 * WINDOW, correct);
@@ -301,7 +301,7 @@ describe('after an upgrade from 0.4.0,', () => {
     ['rhythms', rhythms, ['observe awaited', 'done']],
     ['callers', calls, ['observe awaited', 'observe caller_not_switched']],
     ['lost_callers', () => true, ['observe callers_forgotten', 'observe callers_forgotten']],
-  ] as const)('the row %s still holds the rotation', async (kind, value, expected) => {
+  ] as const)('the row %s still blocks the rotation', async (kind, value, expected) => {
     await start();
     await keyedRecord(kind).write(hub.db, hub.vault, 'fleet', value(hub.clock.now()));
     for (const state of expected) {
@@ -316,7 +316,7 @@ describe('after an upgrade from 0.4.0,', () => {
 it.each([
   ['before the rotation', 2, 'done'],
   ['during the rotation', 0, 'observe callers_forgotten'],
-])('does not take a history for empty that it finds damaged %s', async (_name, before, expected) => {
+])('does not treat a history as empty if it finds it damaged %s', async (_name, before, expected) => {
   const shop = (version: number): Call[] => [['shop/1', '10.0.0.1', version]];
   await runJob(1);
   await hub.callers.flush();

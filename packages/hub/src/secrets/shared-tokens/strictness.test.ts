@@ -57,7 +57,7 @@ it.each([
   expect(await showRotation(hub, 'fleet')).toMatchObject({ rotation: { phase }, blockers: [] });
 });
 
-it('holds on another replica, but not for a later secret of the same name, even if the row is edited', async () => {
+it('only warns for an upgraded secret on another replica too, but not for a later secret of the same name, even if the row is edited', async () => {
   const other = await hub.replica('b');
   const why = () => whyWarnOnly(other, other.db, 'fleet');
   await upgrade();
@@ -68,14 +68,14 @@ it('holds on another replica, but not for a later secret of the same name, even 
   expect(await why()).toBeUndefined();
 });
 
-it('ends for an upgraded secret that becomes unattended', async () => {
+it('becomes strict for an upgraded secret that becomes unattended', async () => {
   await upgrade();
   expect(await whyWarnOnly(hub, hub.db, 'fleet')).toBe('upgrade');
   await commitChange(hub, (tx) => writePolicy(hub, tx, 'fleet', { unattended: true }, operator));
   expect(await whyWarnOnly(hub, hub.db, 'fleet')).toBeUndefined();
 });
 
-it('lists where an upgraded hub is more lenient, until the named settings end that', async () => {
+it('lists where an upgraded hub is more lenient, until the suggested settings make it strict', async () => {
   expect(await showLenience(hub)).toEqual({});
   await upgrade();
   await hub.db.deleteFrom('meta').where('key', '=', 'strict_dependents').execute();

@@ -12,7 +12,9 @@ import type { LiveSecrets } from './live-secrets.ts';
 import { MASTER, type VersionRecord } from './secrets.ts';
 import { hasFields } from './value-text.ts';
 
-/** Returns the kind of one of the hub's own credentials, which follows from its name, or `undefined` for any other name. */
+/**
+ * Returns the kind of one of the hub's own credentials, which follows from its name, or `undefined` for any other name.
+ */
 export function findOwnKind(name: string): 'master_key' | 'authority' | 'auth_method' | undefined {
   if (name === MASTER) return 'master_key';
   if (name === AUTHORITY) return 'authority';

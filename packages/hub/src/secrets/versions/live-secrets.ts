@@ -90,7 +90,7 @@ export interface LiveSecrets {
   /** Removes tokens from a text that a caller has chosen. */
   redact(text: string): string;
   stateOf(secret: string): SecretState;
-  /** The accepted versions, newest first. Empty if the secret is unreadable. */
+  /** The accepted versions, which are not sorted by number. Empty if the secret has been unreadable for too long. */
   accepts(secret: string): readonly number[];
   /** Returns a version with its value. Throws `store_unreadable` if the version is unknown or destroyed. */
   read(secret: string, version: number): VersionRecord & { readonly value: NonNullable<VersionRecord['value']> };
