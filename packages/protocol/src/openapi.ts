@@ -18,7 +18,10 @@ export interface OpenApiDocument {
   readonly [field: string]: unknown;
 }
 
-/** Covers only the hub's listeners. The agent has its own document, because its `/v1/status` collides with the hub's. */
+/**
+ * Returns the OpenAPI document for the hub's routes in `table`. The agent's routes have their own document, because the
+ * agent's `/v1/status` collides with the hub's.
+ */
 export function createOpenApi(table: Readonly<Record<string, Route>> = routes): OpenApiDocument {
   const described = Object.entries(table).filter(([, { listener }]) => listener !== 'agent');
   return {
@@ -39,7 +42,7 @@ export function createOpenApi(table: Readonly<Record<string, Route>> = routes): 
   };
 }
 
-/** Covers the routes for programs on the host. */
+/** Returns the OpenAPI document for the routes that the agent serves to programs on its own host. */
 export function createAgentOpenApi(): OpenApiDocument {
   const described = Object.entries<Route>({ ...routes, ...agentRoutes }).filter(([, { auth }]) => auth === 'local');
   return {
@@ -75,7 +78,7 @@ const listeners: readonly { readonly tag: Exclude<Listener, 'agent'>; readonly d
   { tag: 'metrics', description: 'Plain HTTP, loopback by default.' },
 ];
 
-/** Shapes that several routes share. */
+/** Schemas that several routes share. The document defines each one once, and refers to it with `$ref`. */
 const components: Readonly<Record<string, TSchema>> = {
   AddedHost: addHostAnswer,
   Envelope: envelope,
@@ -189,7 +192,10 @@ function reference(name: string): { readonly $ref: string } {
   return { $ref: `#/components/schemas/${name}` };
 }
 
-/** Strips `kind` and replaces shared schemas with references, except for `own`, which is being defined. */
+/**
+ * Returns a copy of a schema without Rollcall's `kind` annotations, and with references in place of shared schemas.
+ * `own` is the name of the shared schema that is being defined, which must not become a reference to itself.
+ */
 function bareSchema(value: unknown, own?: string): unknown {
   if (Array.isArray(value)) return value.map((item) => bareSchema(item));
   if (typeof value !== 'object' || value === null) return value;

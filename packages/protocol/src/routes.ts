@@ -1,5 +1,9 @@
 /**
- * All routes of all listeners. The hub, the CLI, the OpenAPI document and the authentication tests share this table.
+ * The table of the API's routes. The hub, the CLI, the OpenAPI document and the authentication tests all use it.
+ *
+ * Each entry gives the listener, the path, the required authentication or role, a summary and the schemas, as defined
+ * in `schema/route.ts`. The listener `fleet` is the hub's port for agents, `operator` is the hub's administrative API,
+ * and `agent` is the local socket of the agent on each host.
  */
 
 import { Type } from 'typebox';
@@ -263,7 +267,7 @@ export const routes = {
     startRotationBody,
     startRotationAnswer,
   ),
-  /** `:id` may be the name of a secret: its newest rotation. */
+  /** `:id` may also be the name of a secret, which selects its newest rotation. */
   showRotation: {
     ...get('operator', '/v1/rotations/:id', 'viewer', 'Show a rotation’s phase, blockers and progress', rotationStatus),
     query: showRotationQuery,

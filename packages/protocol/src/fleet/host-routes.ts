@@ -1,4 +1,7 @@
-/** Operator routes for hosts, merged into `routes`. */
+/**
+ * The operator API's routes for hosts, which are merged into the table in `routes.ts`. Each entry gives the listener,
+ * the path, the lowest role that may call it, a summary and the schemas. Most of the schemas are in `hosts.ts`.
+ */
 
 import { type Static, type TString, Type } from 'typebox';
 import { ceilingsAnswer, ceilingsBody } from '../heartbeat/inventory.ts';
@@ -25,15 +28,14 @@ import {
   showHostAnswer,
 } from './hosts.ts';
 
-// `GET /v1/events`: every host, then `synced`, then each change.
-
 /** The fields of a host whose changes cause an event. */
 export const watchedFields = ['status', 'liveness', 'authFailing', 'inventory', 'ceilings', 'lease'] as const;
 
+/** An event of `GET /v1/events`. The stream sends every host, then `synced`, and then each change. */
 export const fleetEvent = Type.Union([
   Type.Object({
     type: Type.Literal('host'),
-    /** Empty if this stream has not sent the host before. */
+    /** The fields that have changed. Empty if this stream has not sent the host before. */
     changed: Type.Array(Type.Enum(watchedFields)),
     host: hostRow,
   }),
@@ -42,7 +44,7 @@ export const fleetEvent = Type.Union([
 ]);
 export type FleetEvent = Static<typeof fleetEvent>;
 
-/** Without control characters, because hosts and the audit log show it. */
+/** A text without control characters, because hosts and the audit log display it. */
 const label = (): TString =>
   Type.String({ kind: 'sentence', minLength: 1, maxLength: 255, pattern: '^[^\\x00-\\x1f\\x7f-\\x9f]*$' });
 

@@ -1,4 +1,10 @@
-/** Hosts, as an operator sees them. */
+/**
+ * Schemas for the operator routes that add, list, show and change hosts. `host-routes.ts` defines the routes.
+ *
+ * A join token is a short-lived token with which a host registers once. A host token identifies one host.
+ * The pin is the hub's record of a host's public key. The incarnation is a counter for each host, and increasing it
+ * invalidates the host's earlier credentials.
+ */
 
 import { refusalReasons } from '@rollcall/core/auth-methods';
 import { limits } from '@rollcall/core/limits';
@@ -33,6 +39,9 @@ export const hostStatus = Type.Union([
 ]);
 export type HostStatus = Static<typeof hostStatus>;
 
+/**
+ * Why the hub trusts a pinned key: a join token vouched for it, it was the first key seen, or an operator approved it.
+ */
 export const trustSource = Type.Union([
   Type.Literal('join-token'),
   Type.Literal('first-use'),
@@ -40,7 +49,7 @@ export const trustSource = Type.Union([
 ]);
 export type TrustSource = Static<typeof trustSource>;
 
-/** `x-wing` or `x25519`. A hub of release 0.1.0 omits it, and has only X25519 keys. */
+/** The algorithm of a host key: `x-wing` or `x25519`. A hub of release 0.1.0 omits it, and has only X25519 keys. */
 export const hostKeySuite = Type.Optional(word());
 
 export const addHostBody = Type.Object({
@@ -56,10 +65,10 @@ export const addHostBody = Type.Object({
 });
 export type AddHostBody = Static<typeof addHostBody>;
 
-/** Contains a join token with its expiry, a host token (which never expires), or neither for an imported host. */
 /** Other hosts that need a new join token, because they shared one with this host. Absent if there are none. */
 const revokedJoinTokens = Type.Optional(Type.Array(hostId()));
 
+/** Contains a join token with its expiry, a host token (which never expires), or neither for an imported host. */
 export const addHostAnswer = Type.Object({
   host: hostId(),
   incarnation: count(1),
@@ -71,7 +80,7 @@ export type AddHostAnswer = Static<typeof addHostAnswer>;
 
 /** One join token for many hosts, each of which can use it once. */
 export const joinTokenBody = Type.Object({
-  /** `web-[1-40],db-1`. Hosts that are not in the registry are added. */
+  /** A pattern such as `web-[1-40],db-1`. Hosts that are not in the registry are added. */
   hosts: sentence(limits.hostPatternCharacters),
   tokenLifetimeMs: Type.Optional(count(1)),
 });
@@ -80,9 +89,9 @@ export type JoinTokenBody = Static<typeof joinTokenBody>;
 export const joinTokenAnswer = Type.Object({
   token: shownOnce(),
   expiresAt: time(),
-  /** Hosts that can join with the token. */
+  /** The number of hosts that can join with the token. */
   invited: count(1),
-  /** Hosts of the pattern that have joined before, and cannot use it. */
+  /** The hosts in the pattern that have already joined, and so cannot use the token. */
   joined: Type.Array(hostId()),
 });
 export type JoinTokenAnswer = Static<typeof joinTokenAnswer>;
@@ -103,13 +112,16 @@ export const hostRow = Type.Object({
   status: hostStatus,
   /** Absent if the host is in no pool. */
   pool: Type.Optional(name()),
-  /** `null`: outbound-only, or its row cannot be read. */
+  /** `null` if the host is outbound-only, or if its database row cannot be read. */
   address: nullable(networkAddress()),
   authMethod: nullable(word()),
-  /** The end of the client certificate in the host's last heartbeat. */
+  /** When the client certificate in the host's last heartbeat expires. */
   certificateExpiresAt: nullable(time()),
   fresh: Type.Boolean(),
-  /** `unconfirmed`: the hub has just started, and has not heard from the host yet. */
+  /**
+   * `fresh`: the host sent a heartbeat recently. `stale`: it did not. `unconfirmed`: the hub has just started, and has
+   * not heard from the host yet.
+   */
   liveness: Type.Union([Type.Literal('fresh'), Type.Literal('unconfirmed'), Type.Literal('stale')]),
   /** The host is active, its heartbeats are missing, and the hub refuses heartbeats in its name. */
   authFailing: Type.Boolean(),
@@ -121,7 +133,7 @@ export const hostRow = Type.Object({
   pin: nullable(Type.Object({ fingerprint: fingerprint(), trustSource, suite: hostKeySuite })),
   pending: Type.Boolean(),
   incarnation: count(1),
-  /** Highest version with which the host authenticated in its current incarnation. */
+  /** For each secret, the highest version with which the host has authenticated in its current incarnation. */
   proven: Type.Record(name(), Type.Object({ epoch: count(), version: count(1) })),
   skewMs: nullable(Type.Integer()),
   flags: Type.Array(word()),
@@ -148,6 +160,10 @@ export const listHostsAnswer = Type.Object({
 });
 export type ListHostsAnswer = Static<typeof listHostsAnswer>;
 
+/**
+ * The versions of one secret that a host should accept and send. `wanted` identifies the hub's current assignment, and
+ * `acked` the last one that the host confirmed.
+ */
 const assignmentRow = Type.Object({
   secret: name(),
   wanted: position,
@@ -158,7 +174,10 @@ const assignmentRow = Type.Object({
   send: count(1),
 });
 
-/** A shared token that was unassigned from the host. Until the host confirms that it has deleted the token, it may still use it. */
+/**
+ * A shared token that was unassigned from the host. The host may still use the token until it confirms that it has
+ * deleted it.
+ */
 const releasedRow = Type.Object({ secret: name(), wanted: position, acked: nullable(position) });
 
 /** Tables in which this host has a corrupt or forged row. `host rejoin` replaces such rows. */
@@ -175,10 +194,13 @@ const refusedRequest = Type.Object({
 });
 export type RefusedRequest = Static<typeof refusedRequest>;
 
-/** What a host last reported about one of its token files. The host chooses the names and the code, the hub the texts. */
+/**
+ * A problem that a host last reported with one of its token files. The names and the code come from the host, and
+ * `message` and `hint` from the hub.
+ */
 const tokenFileProblem = Type.Object({
   name: name(),
-  /** Of a managed file. */
+  /** The path, if this is a managed file: a user's own file in which the agent replaces only the secret. */
   path: Type.Optional(sentence()),
   secret: name(),
   code: word(),
@@ -201,21 +223,22 @@ export const showHostAnswer = Type.Object({
   identities: Type.Optional(Type.Array(serviceIdentity())),
   /** Valid host tokens. */
   tokens: Type.Array(hostTokenRow),
-  /** A join token that is neither used nor expired. Version 0.1.0 did not store the issuer. */
+  /** A join token that is neither used nor expired. `issuedBy` is `null` if version 0.1.0 issued it. */
   joinToken: Type.Optional(Type.Object({ issuedBy: nullable(sentence(100)), expiresAt: time() })),
   /** The effective auth method rules for this host. */
   authMethods: Type.Array(authMethodRow),
+  /** The deliveries of secrets that the host has refused, and why. */
   refused: Type.Array(Type.Object({ secret: name(), reason: word() })),
-  /** Older hubs omit this field. */
+  /** The host's services, stores and issuers that rely on a secret. Older hubs omit this field. */
   dependents: Type.Optional(Type.Array(dependentRow)),
   /** The versions that each service accepted in its last probe. Absent if no service was probed. */
   probes: Type.Optional(Type.Array(Type.Object({ secret: name(), service: name(), accepts: Type.Array(count(1)) }))),
   tokenFileProblems: Type.Optional(Type.Array(tokenFileProblem)),
-  /** Absent if the host has not reverted. */
+  /** The secrets for which the host has gone back to an older version. Absent if there are none. */
   reverted: Type.Optional(Type.Array(revertedRow)),
   /** Disabled versions of shared tokens that the host may still accept. Omitted if the list is empty. */
   unconfirmed: Type.Optional(Type.Array(Type.Object({ secret: name(), version: count(1) }))),
-  /** What the responding replica has refused since it started, newest first. Older hubs omit this field. */
+  /** The requests that the responding hub replica has refused since it started, newest first. Older hubs omit this. */
   refusedRequests: Type.Optional(Type.Array(refusedRequest)),
   unreadable: unreadableRows,
 });
@@ -263,14 +286,14 @@ export const hostChangeAnswer = revocation(
     incarnation: count(1),
     /** Shared secrets that the host knows. They stay valid until they are rotated. */
     heldSecrets: Type.Array(name()),
-    /** Those of them whose running rotation must end before one for a leak can start. */
+    /** The secrets in `heldSecrets` whose running rotation must finish before a rotation for a leak can start. */
     rotatingSecrets: Type.Optional(Type.Array(name())),
     /** Until when other programs accept a listener or service certificate of the host. */
     certificatesUntil: Type.Optional(time()),
     /** After a restore: until when the host may have certificates that the hub does not know, and cannot revoke. */
     lostCertificatesUntil: Type.Optional(time()),
     revokedJoinTokens,
-    /** Only after an eviction. */
+    /** Only after an eviction: the ways in which someone with a copy of the host can still obtain new versions. */
     openAccess: Type.Optional(openAccess),
   }),
 );

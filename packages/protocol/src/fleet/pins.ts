@@ -1,14 +1,23 @@
-/** Pins, their pending changes and first use. */
+/**
+ * Schemas for the operator routes that manage pins. A pin is the hub's record of a host's public key, to which the hub
+ * encrypts the host's secrets. If a host presents a different key, that change stays pending until an operator approves
+ * or rejects it. With trust on first use, the hub pins the first key of a host without a join token.
+ */
 import { type Static, Type } from 'typebox';
 import { count } from '../heartbeat/heartbeat.ts';
 import { nullable } from '../schema/nullable.ts';
 import { fingerprint, hostId, networkAddress, time, word } from '../schema/text-kinds.ts';
 import { hostKeySuite, trustSource, unreadableRows } from './hosts.ts';
 
-/** Observed by the hub, except for `claims`, which the agent reports. */
+/**
+ * Facts that help an operator decide on a changed key. The hub observed all of them, except for `claims`, which the
+ * agent reports.
+ */
 export const pinEvidence = Type.Object({
   pinnedKeyLastSeenAt: nullable(time()),
+  /** The host still presents the pinned key as well. */
   pinnedKeyStillPublishing: Type.Boolean(),
+  /** The hub has detected two running agents that use this host's identity. */
   instancesAlternate: Type.Boolean(),
   addressBefore: nullable(networkAddress()),
   addressNow: nullable(networkAddress()),
@@ -46,19 +55,28 @@ export const showPinAnswer = Type.Object({
   ),
   /** When the hub asks the host for a new key. Absent if the key cannot be rotated. */
   rotatesAt: Type.Optional(time()),
-  /** The host sent an outdated counter, so its disk was copied or restored. */
+  /**
+   * The hub has restricted the key, because the host sent an outdated counter, which means that its disk was copied or
+   * restored.
+   */
   frozen: Type.Optional(Type.Boolean()),
-  /** A recovery that waits for approval. `because`: `policy`, `excluded_after_leak` or `copied_disk`. */
+  /**
+   * A request to recover the host's credentials that waits for an operator's approval. `because` is `policy`,
+   * `excluded_after_leak` or `copied_disk`.
+   */
   recovery: Type.Optional(
     Type.Object({
       since: time(),
       from: networkAddress(),
       because: word(),
-      /** The host is online or was seen since, so the request probably came from a copy of its disk. Do not approve it. */
+      /**
+       * The host is online, or was seen after the request, so the request probably came from a copy of its disk. Do not
+       * approve it.
+       */
       otherMachine: Type.Optional(Type.Boolean()),
     }),
   ),
-  /** Approved by an operator. Takes effect when the host publishes the key. */
+  /** A key that an operator has approved in advance. It is pinned when the host presents it. */
   approved: nullable(fingerprint()),
   pending: Type.Array(pendingPin),
   unreadable: unreadableRows,
@@ -79,8 +97,9 @@ export const pinChangeAnswer = Type.Object({
 });
 export type PinChangeAnswer = Static<typeof pinChangeAnswer>;
 
+/** The risk of turning on trust on first use. */
 export const exposureAnswer = Type.Object({
-  /** How many hosts could be pinned by an attacker without a race. */
+  /** The number of hosts for which an attacker could pin a key without having to race the real host. */
   exposed: count(),
   hosts: Type.Array(
     Type.Object({
@@ -100,6 +119,7 @@ export const exposureAnswer = Type.Object({
 });
 export type ExposureAnswer = Static<typeof exposureAnswer>;
 
+/** Turns trust on first use on or off. `exposed` is the number of exposed hosts that the operator acknowledges. */
 export const acceptFirstUseBody = Type.Union([
   Type.Object({ on: Type.Literal(true), until: time(), exposed: count() }),
   Type.Object({ on: Type.Literal(false) }),

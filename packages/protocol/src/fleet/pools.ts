@@ -1,4 +1,8 @@
-/** Pools: named groups of hosts with a rule for joining. */
+/**
+ * Routes and schemas for pools, which are merged into the table in `routes.ts`. A pool is a named group of hosts that
+ * join with the pool's token, or with a platform JWT that matches the pool's JWT rule. In an ephemeral pool, hosts that
+ * stop sending heartbeats expire, and then count as vanished.
+ */
 
 import { limits } from '@rollcall/core/limits';
 import { type Static, Type } from 'typebox';
@@ -19,10 +23,10 @@ import {
 } from '../schema/text-kinds.ts';
 import { jwtRule } from './jwt-rule.ts';
 
-/** Whether rotations stop for the services and callers of vanished hosts. */
+/** Whether the services and callers of vanished hosts stop a rotation, or only cause a warning. */
 const vanishedHosts = Type.Optional(Type.Union([Type.Literal('stop'), Type.Literal('warn')]));
 
-/** An absent field keeps its value, and `null` turns the setting off. */
+/** Changes to a pool. An absent field keeps its value, and `null` turns the setting off. */
 const poolSettings = Type.Object({
   /** The ids with which hosts may join, such as `web-*`. */
   hosts: Type.Optional(hostPattern()),
@@ -31,7 +35,7 @@ const poolSettings = Type.Object({
   expireAfterMs: Type.Optional(nullable(count(1))),
   vanishedHosts,
   jwt: Type.Optional(nullable(jwtRule)),
-  /** Registered hosts. A host is in at most one pool, so this moves it out of another. */
+  /** Registered hosts to add. A host is in at most one pool, so this removes it from its previous pool. */
   addHosts: Type.Optional(Type.Array(hostId(), { maxItems: limits.importedHosts })),
   removeHosts: Type.Optional(Type.Array(hostId(), { maxItems: limits.importedHosts })),
   revokeTokens: Type.Optional(Type.Boolean()),
@@ -43,20 +47,22 @@ const poolRow = Type.Object({
   hosts: hostPattern(),
   maxHosts: count(1),
   expireAfterMs: nullable(count(1)),
-  /** Absent in a pool of 0.3.0, whose vanished services only warn. */
+  /** Absent for a pool that release 0.3.0 created. In such a pool, vanished services only cause a warning. */
   vanishedHosts,
   jwt: nullable(jwtRule),
   members: count(),
-  /** Active members that have missed heartbeats. */
+  /** The number of active members that have missed heartbeats. */
   silent: count(),
-  /** Many members fell silent at once, so none expires. */
+  /** No member expires at the moment, because many members stopped sending heartbeats at the same time. */
   expiryPaused: Type.Boolean(),
-  /** Includes the shared tokens of all hosts. */
+  /** The secrets that members receive, including the shared tokens that are assigned to all hosts. */
   secrets: Type.Array(name()),
   identities: Type.Array(serviceIdentity()),
   /** The valid pool tokens, newest first. */
   tokens: Type.Array(Type.Object({ issuedBy: sentence(), expiresAt: time() })),
-  /** What the responding replica has refused since it started: the latest join for each cause, newest first. */
+  /**
+   * The joins that the responding hub replica has refused since it started: the latest for each cause, newest first.
+   */
   refusedJoins: Type.Array(Type.Object({ cause: sentence(), count: count(1), at: time(), address: networkAddress() })),
 });
 export type PoolRow = Static<typeof poolRow>;
@@ -73,7 +79,8 @@ export type PoolTokenAnswer = Static<typeof poolTokenAnswer>;
 
 const listPoolsAnswer = Type.Object({
   pools: Type.Array(poolRow),
-  /** Pools with a damaged row. */ unreadable: Type.Array(name()),
+  /** Pools whose database row is damaged. */
+  unreadable: Type.Array(name()),
 });
 
 const leaveAnswer = Type.Object({ host: hostId() });
@@ -113,7 +120,7 @@ export const poolRoutes = {
     nothing,
     Type.Object({
       expired: Type.Array(hostId()),
-      /** Rotations were waiting for hosts that a restore has lost. */
+      /** Rotations were waiting for hosts that the hub lost in a restore from backup, and no longer wait for them. */
       endedWait: Type.Optional(Type.Boolean()),
     }),
   ),
@@ -134,7 +141,7 @@ export const poolRoutes = {
       ...heartbeatBody.properties,
       /** Only the agent stops, so the host may return with its key. */
       keepsKey: Type.Optional(Type.Boolean()),
-      /** The token files whose services may outlive the agent. */
+      /** The token files whose services may keep running after the agent stops. */
       stillRunning: Type.Optional(Type.Array(name(), { maxItems: limits.secretsPerHost })),
     }),
     Type.Object({ ...leaveAnswer.properties, membership: Type.Optional(membership) }),

@@ -1,4 +1,11 @@
-/** `POST /v1/heartbeat`. */
+/**
+ * Schemas for `POST /v1/heartbeat`, the request that each agent sends to the hub regularly. In `heartbeatBody` the
+ * agent reports the state of its host. In `heartbeatAnswer` the hub returns changes and instructions.
+ *
+ * An assignment lists the versions of a secret that a host should accept and send. A delivery is the encrypted message
+ * that carries an assignment. It is encrypted to the host key, whose public half the hub has recorded (pinned). A
+ * restart slot, called a "turn" in field names, is the hub's permission for one program to restart.
+ */
 
 import { LOST_TOKENS_PER_HEARTBEAT as maxItems } from '@rollcall/core/internal/lost-tokens';
 import { limits } from '@rollcall/core/limits';
@@ -48,13 +55,16 @@ const listPosition = () =>
   Type.Optional(Type.Object({ epoch: count(), sequence: count(), hasFormerKey: Type.Optional(Type.Boolean()) }));
 const signedJson = () => Type.Optional(sentence(limits.responseMaxBytes));
 
-/** The lists and certificates that hosts keep with the hub's signature, and show to a hub that has lost them. */
+/**
+ * Request fields for the signed lists and certificates that hosts store. Hosts send them back to a hub that has lost
+ * them in a restore from backup.
+ */
 const signedListReportFields = {
-  /** The lists that the host can show. Absent before 0.4. */
+  /** The epoch and sequence number of each list that the host can send back. Absent before 0.4. */
   lists: Type.Optional(Type.Object({ revocations: listPosition(), lockouts: listPosition() })),
-  /** Answers `showLists` with the JSON that the hub once sent. */
+  /** Answers `showLists` with the JSON that the hub originally sent. */
   shownLists: Type.Optional(Type.Object({ revocations: signedJson(), lockouts: signedJson() })),
-  /** Answers `showCertificates` with the leaves of the listener, the caller and each service identity. */
+  /** Answers `showCertificates` with the leaf certificates of the listener, the caller and each service identity. */
   shownCertificates: Type.Optional(
     Type.Array(Type.Object({ use: certificateUse(), certificate: certificate() }), {
       maxItems: limits.identitiesPerHost + 2,
@@ -63,26 +73,33 @@ const signedListReportFields = {
 };
 
 const signedListAnswerFields = {
-  /** The hosts and credentials that are locked out, if the host has another list. Signed like `revocations`. */
+  /** The hosts and credentials that are locked out. Sent if the host's list differs. Signed like `revocations`. */
   lockouts: Type.Optional(Type.Object({ statement: Type.Unknown(), list: sentence(limits.responseMaxBytes) })),
-  /** A restored hub asks for these lists, and sends none until it has them. */
+  /** A restored hub asks the host for these lists, and sends no list of its own until it has received them. */
   showLists: Type.Optional(Type.Array(word())),
   /** A restored hub asks for the certificates of the host's programs, so that it can revoke them later. */
   showCertificates: Type.Optional(Type.Boolean()),
 };
 
-/** For a shared token, `issuedAtMs` tells apart two assignments that got the same revision. */
+/**
+ * Identifies an assignment that the host has. For a shared token, `issuedAtMs` distinguishes two assignments with the
+ * same revision.
+ */
 const heldAssignment = Type.Object({ ...position.properties, issuedAtMs: Type.Optional(count()) });
 
-/** Asks for the tokens that a restore has lost. `request` is signed and encrypted, and contains the reply key. */
+/**
+ * The hub's request for the tokens that it lost in a restore. `request` is signed and encrypted, and contains the key
+ * to which the host encrypts its reply.
+ */
 const lostTokensRequest = Type.Object({ secrets: Type.Array(name(), { maxItems }), request: Type.Unknown() });
 
 const lostTokensReplies = Type.Array(Type.Object({ secret: name(), reply: ciphertext() }), { maxItems });
 
 export const heartbeatBody = Type.Object({
+  /** A random id for this run of the agent. */
   instance: instance(),
   seq: count(),
-  /** Compared with the verified host when sent; never used as identity. */
+  /** If present, the hub compares it with the authenticated host. It never uses this field as the identity. */
   host: Type.Optional(hostId()),
   /**
    * The host key's fingerprint, or the full key if the hub asked for it. The schema does not validate the key, because
@@ -91,36 +108,43 @@ export const heartbeatBody = Type.Object({
   hostKey: Type.Optional(
     Type.Union([fingerprint(), Type.Object({ suite: word(), public: sentence(limits.tokenTextMaxCharacters) })]),
   ),
-  /** Completed recoveries and key rotations; 0 if absent. If it is outdated, the hub asks for a new key. */
+  /**
+   * The number of completed recoveries and key rotations; 0 if absent. If it is outdated, the hub asks for a new key.
+   */
   counter: Type.Optional(count()),
-  /** Asks for a lease. The value identifies the machine until it reboots. */
+  /** Requests a lease, which is the host's right to run work. The value identifies the machine until it reboots. */
   leaseHolder: Type.Optional(instance()),
+  /** The assignment that the host currently has, by secret. */
   held: Type.Record(name(), heldAssignment),
-  /** The version of each secret that the host sends, with a keyed digest of its value. Absent if the agent sends the values. */
+  /**
+   * The version of each secret that the host sends, with a keyed digest of its value. Absent if the agent sends the
+   * values themselves, in headers.
+   */
   proofs: Type.Optional(
     Type.Array(Type.Object({ secret: name(), version: count(1), digest: fingerprint() }), {
       maxItems: limits.secretsPerHost,
     }),
   ),
+  /** The deliveries that the host has refused, and why. */
   refused: Type.Array(Type.Object({ secret: name(), reason: word() }), { maxItems: 16 }),
   /** The id of the host's signed trust bundle; empty if it has none. The hub sends the current one if it differs. */
   bundle: Type.Optional(word()),
-  /** The host still has a certificate that is not from the issuer in that bundle. */
+  /** The host still has a certificate that was not signed by the issuing authority in that bundle. */
   reissuing: Type.Optional(Type.Boolean()),
   /** A program on the host has not loaded that bundle or its current certificate yet. */
   reloading: Type.Optional(Type.Boolean()),
   served: Type.Optional(servedCertificates),
-  /** Asks for the revocation list: the sequence number of the one that the host has, or 0. */
+  /** Requests the revocation list. The value is the sequence number of the list that the host has, or 0. */
   revocations: Type.Optional(count()),
   ...signedListReportFields,
-  /** The `stamp` of the host's membership, or empty if it has none. Absent before 0.4. */
+  /** The `stamp` of the host's pool membership, or empty if it has none. Absent before 0.4. */
   ticketStamp: Type.Optional(ticketStamp()),
   agent: Type.Object({ version: word() }),
   startup: Type.Union([Type.Literal('fresh'), Type.Literal('restored')]),
   sentAt: time(),
-  /** Only with samples that have a `time`. */
+  /** Present only if usage samples in this heartbeat have a `time`. */
   clock: Type.Optional(agentClock),
-  /** The hub's next TLS key, while the host knows one. */
+  /** The digest of the hub's next TLS key, if the host knows one. */
   nextSpki: Type.Optional(digest()),
   /** One of the host's certificates is past three quarters of its lifetime. */
   renewalOverdue: Type.Optional(Type.Boolean()),
@@ -129,15 +153,19 @@ export const heartbeatBody = Type.Object({
   tokens: Type.Optional(Type.Array(tokenReport, { maxItems: limits.namedSecrets })),
   probes: Type.Optional(Type.Array(probeReport, { maxItems: limits.namedSecrets })),
   tokenFiles: Type.Optional(Type.Array(tokenFileReport, { maxItems: limits.tokenFilesPerHost })),
-  /** The ids of programs that end, or have ended, because their machine shuts down in order. */
+  /** The ids of programs that are stopping, or have stopped, because their machine is shutting down cleanly. */
   shutDown: Type.Optional(Type.Array(name(), { maxItems: limits.tokenFilesPerHost })),
+  /** The restart slots that were requested through the agent's route `/v1/turn`. */
   askedTurns: Type.Optional(Type.Array(askedTurn, { maxItems: limits.tokenFilesPerHost })),
   /** Asks for the environment variables that these secrets were imported from. */
   wantsVariables: Type.Optional(Type.Array(name(), { maxItems: limits.tokenFilesPerHost })),
   services: Type.Optional(Type.Array(serviceReport, { maxItems: limits.tokenFilesPerHost })),
-  /** The host has systemd, and its searches name the running units that read a copy. */
+  /** The host has systemd, and its scans report the running units that read a copy of a secret. */
   seesUnits: Type.Optional(Type.Boolean()),
-  /** How many units are connected now. A search with findings that knew fewer is repeated. */
+  /**
+   * How many systemd units are connected to the agent now. A scan that found copies while fewer units were connected is
+   * repeated.
+   */
   connectedUnits: Type.Optional(count(1)),
   stores: Type.Optional(storeQuestions),
   issuers: Type.Optional(issuerReports),
@@ -163,9 +191,13 @@ export const heartbeatBody = Type.Object({
 });
 export type HeartbeatBody = Static<typeof heartbeatBody>;
 
-/** `DIGEST` on a heartbeat with a body and on its response. `DIGEST SEQ SENT_AT` on a heartbeat without a body. */
+/**
+ * The header that lets an agent omit an unchanged report. A heartbeat with a body carries `DIGEST`, and the hub repeats
+ * it in the response if it has cached the report. A later heartbeat without a body carries `DIGEST SEQ SENT_AT`.
+ */
 export const REPORT_HEADER = 'x-rollcall-report';
 
+/** The public key with which the hub signs messages, and the offline root key's signature over it. */
 export const hubKeyRecord = Type.Object({
   kid: fingerprint(),
   public: publicKey(),
@@ -173,7 +205,10 @@ export const hubKeyRecord = Type.Object({
   rootSig: signature(),
 });
 
-/** On a heartbeat that asks for an audit checkpoint: the number of records in the one that the host has, or 0. */
+/**
+ * The header with which a heartbeat requests an audit checkpoint (the hub's signature over the end of the audit log).
+ * Its value is the number of records in the checkpoint that the host has, or 0.
+ */
 export const AUDIT_HEADER = 'x-rollcall-audit';
 
 /** `note`: a C2SP checkpoint in a signed note. */
@@ -183,7 +218,7 @@ export const signedAuditCheckpoint = Type.Object({
   hubKey: Type.Object(hubKeyRecord.properties),
 });
 
-/** `SIZE.ROOT.TIME.SIGNATURE`, signed by the hub root. */
+/** A statement that allows hosts to accept a changed audit log: `SIZE.ROOT.TIME.SIGNATURE`, signed by the hub root. */
 export const auditReset = sentence(200);
 
 /** A delivery: an assignment that is encrypted to a host key and signed by the hub key. */
@@ -216,72 +251,87 @@ export type UpgradeOffer = Static<typeof upgradeOffer>;
 
 export const heartbeatAnswer = Type.Object({
   time: time(),
-  /** Present while the hub's own clock is unconfirmed. Hosts must not judge their clocks by `time` then. */
+  /** Present while the hub's own clock is unconfirmed. Hosts must not check their clocks against `time` then. */
   timeUnconfirmed: Type.Optional(Type.Literal(true)),
   nextHeartbeatMs: count(1),
+  /** The hub's record of this host's public key. */
   pin: Type.Object({
     state: pinState,
     fingerprint: Type.Optional(fingerprint()),
     /** The hub asks the host to rotate its key. */
     rotate: Type.Optional(Type.Boolean()),
-    /** The pinned key is older than the overlap, so the host may erase its other keys. */
+    /** The pinned key is older than the overlap period, so the host may erase its other keys. */
     eraseFormer: Type.Optional(Type.Boolean()),
-    /** `x-wing` while the pinned key is X25519. A host that knows the suite rotates to it. */
+    /** `x-wing` while the pinned key is X25519. A host that supports this algorithm rotates its key to it. */
     nextSuite: Type.Optional(word()),
   }),
   /** Absent if this heartbeat did not renew the lease. */
   lease: Type.Optional(leaseGrant),
   deliveries: Type.Array(envelope),
-  /** Answers `proofs`. A hub that omits it needs the values in headers. */
+  /** Confirms that the hub understands `proofs`. A hub that omits this field needs the values in headers. */
   readsProofs: Type.Optional(Type.Literal(true)),
-  /** The host's secrets that have an issuer. They must not authenticate callers of the agent. */
+  /**
+   * The host's secrets that an issuer creates, such as database logins. The agent must not accept them from callers.
+   */
   issued: Type.Optional(Type.Array(name())),
   stores: Type.Optional(storeAnswers),
   issuers: Type.Optional(issuerOrders),
-  /** Which of its `logins` the host should test, starting at a random moment within this time. */
+  /** Which of its `logins` the host should test, starting at a random moment within `withinMs`. */
   testLogins: Type.Optional(Type.Object({ secrets: Type.Array(name()), withinMs: count() })),
   lostTokens: Type.Optional(lostTokensRequest),
   adoptions: Type.Optional(adoptionAnswers),
   /** Signed statements, passed through unchanged so that their signatures stay valid. */
   statements: Type.Array(Type.Unknown()),
   /**
-   * The hub asks the host to search for copies of its shared tokens, until the host has reported a search with this number or a higher
-   * one. The hub cannot choose where the host searches.
+   * Asks the host to search for copies of its shared tokens. The hub repeats the request until the host reports a
+   * search with this number or a higher one. The hub cannot choose where the host searches.
    */
   scan: Type.Optional(count()),
-  /** Only with `scan`: leaked versions of the host's tokens, for which it also searches. */
+  /** Only with `scan`: leaked versions of the host's tokens, for which the host also searches. */
   leaked: Type.Optional(leakedVersions),
-  /** The host's service identities; absent if it has none. `null`: the hub is not sure, so the host keeps what it has. */
+  /**
+   * The host's service identities; absent if it has none. `null` means that the hub cannot determine them, so the host
+   * keeps its current ones.
+   */
   identities: Type.Optional(Type.Union([Type.Array(serviceIdentity()), Type.Null()])),
   ...svidAnswerFields,
   ...signedListAnswerFields,
-  /** For the host of a pool, if its `ticketStamp` is outdated. */
+  /** The new pool membership of a host whose `ticketStamp` is outdated. */
   membership: Type.Optional(membership),
-  /** The host may have a client certificate, but the heartbeat came without a valid one. */
+  /** The host is allowed to have a client certificate, but sent the heartbeat without a valid one. */
   certify: Type.Optional(Type.Boolean()),
-  /** The hub does not have the inventory with the id in the heartbeat. */
+  /** Asks for the full inventory, because the hub does not have the inventory with the id in the heartbeat. */
   sendInventory: Type.Optional(Type.Boolean()),
-  /** The same for `pods`. */
+  /** Asks for the full `pods` report, for the same reason. */
   sendPods: Type.Optional(Type.Boolean()),
   /** Token files whose programs this host may restart now. */
   restart: Type.Optional(Type.Array(name())),
-  /** The token files and checks whose programs may accept a revoked token, so they restart even if their drain fails. */
+  /**
+   * The token files and checks whose programs may still accept a revoked token. They restart even if their drain
+   * command fails.
+   */
   urgentRestart: Type.Optional(Type.Array(name())),
-  /** The ids of the programs that may restart now. Absent before 0.5. */
+  /** The ids of the programs that have a restart slot, and so may restart now. Absent before 0.5. */
   turns: Type.Optional(Type.Array(name())),
-  /** For each of `askedTurns` that must wait: a host on which an instance of its service has a turn. */
+  /** For each of `askedTurns` that must wait: a host on which an instance of the same service has a restart slot. */
   turnHolders: Type.Optional(Type.Array(turnHolder)),
-  /** The programs that must restart once in their turn, to show before a cutover that they can still start. */
+  /**
+   * The programs that must restart once when they get a restart slot, to show that they can still start. This precedes
+   * a cutover, in which all hosts change to the new version at the same moment.
+   */
   trials: Type.Optional(Type.Array(Type.Object({ program: name(), id: word() }))),
-  /** The secrets whose programs a cutover or its rollback restarts now. A program that has exited by itself starts again. */
+  /**
+   * The secrets whose programs restart now for a cutover or its rollback. A program that has exited by itself is
+   * started again.
+   */
   cutovers: Type.Optional(Type.Array(name())),
-  /** The programs that may re-encrypt the data of a key now. Their reports repeat `order`. */
+  /** The programs that may now re-encrypt the data of a key. Their reports repeat the number in `order`. */
   reencrypt: Type.Optional(Type.Array(Type.Object({ secret: name(), program: name(), order: count(1) }))),
-  /** Answers `wantsVariables`. A secret that was not imported from a variable has none. */
+  /** Answers `wantsVariables`. `variable` is absent for a secret that was not imported from a variable. */
   variables: Type.Optional(Type.Array(Type.Object({ secret: name(), variable: Type.Optional(word()) }))),
-  /** The version that the operator wants this host to run, if it runs another one. */
+  /** The release that the operator wants this host to run, if the host runs a different one. */
   upgrade: Type.Optional(upgradeOffer),
-  /** Only if the heartbeat asked for it. `proof` shows that the log extends the one that the host has. */
+  /** Present only if the heartbeat requested a checkpoint. `proof` shows that the log extends the host's checkpoint. */
   audit: Type.Optional(
     Type.Object({
       checkpoint: signedAuditCheckpoint,

@@ -1,4 +1,14 @@
-/** The evidence in a heartbeat: probes, usage, token files, services and scans. */
+/**
+ * Schemas for the reports that an agent includes in its heartbeat, the regular request that it sends to the hub. The
+ * hub uses these reports as evidence to decide whether a rotation may advance. They cover:
+ * - probes, which are test requests that show which versions of a secret a service accepts;
+ * - usage, which shows who called a service, and with which version;
+ * - token files, to which the agent writes the current token for a program, and the programs that read them;
+ * - scans, which are the agent's searches for other copies of a secret in files and processes.
+ *
+ * A managed file is a user's own file in which the agent replaces only the secret. The wrapper is `rollcall run`, and a
+ * front is a small proxy that receives the connections for a server's port.
+ */
 import { MAX_STALE_VARIABLES, MAX_TIED_UNITS } from '@rollcall/core/internal/run';
 import { limits } from '@rollcall/core/limits';
 import { type Static, Type } from 'typebox';
@@ -17,31 +27,41 @@ import {
 } from '../schema/text-kinds.ts';
 import { storeReport } from './stores.ts';
 
-/** An integer that JSON represents exactly. */
+/** Returns the schema for an integer of at least `minimum` that JSON represents exactly. */
 export const count = (minimum = 0) => Type.Integer({ minimum, maximum: Number.MAX_SAFE_INTEGER });
 
+/** Identifies an assignment (the versions that a host should accept and send). Compare by epoch, then by revision. */
 export const position = Type.Object({ epoch: count(), revision: count() });
 
-/** A time on the agent's monotonic clock. It is negative for a call before that clock began. */
+/** A time on the agent's monotonic clock. It is negative for a request that arrived before that clock started. */
 const reading = () => Type.Integer({ minimum: Number.MIN_SAFE_INTEGER, maximum: Number.MAX_SAFE_INTEGER });
 
-/** Lets the hub convert the `time` of samples to its own clock. */
+/** Clock readings that let the hub convert the `time` of usage samples to its own clock. */
 export const agentClock = Type.Object({
   nowMs: reading(),
-  /** A time that the hub stated before the calls, and when the agent received it. */
+  /** A time that the hub stated before the sampled requests, and the time at which the agent received it. */
   answer: Type.Optional(Type.Object({ hubMs: reading(), receivedMs: reading() })),
 });
 
-/** The bounds of a caller's last request. The first one since the previous report had happened by `firstMs`. */
+/**
+ * When a caller's requests arrived. Its latest request arrived between `earliestMs` and `latestMs`. Its first request
+ * since the previous report had arrived by `firstMs`.
+ */
 const callTime = Type.Object({
   earliestMs: Type.Optional(reading()),
   latestMs: reading(),
   firstMs: reading(),
-  /** Of two requests with the same `source`, the one with the higher `position` was later. `first` is that of the first request. */
+  /**
+   * Orders requests without a clock: of two requests with the same `source`, the one with the higher `position` came
+   * later. `first` is the position of the caller's first request.
+   */
   order: Type.Optional(Type.Object({ source: word(), position: count(), first: Type.Optional(count()) })),
 });
 
-/** Usage of a shared token at one verifier: counts since `counter` was created, and callers of the old version. */
+/**
+ * The usage of a shared token at one verifier (a program that checks the token). `uses` contains the request counts
+ * since `counter` was generated, and `samples` describes the callers that sent the old version.
+ */
 export const tokenReport = Type.Object({
   secret: name(),
   /** 16 random bytes, regenerated after an unclean shutdown because earlier counts may be lost. */
@@ -52,16 +72,16 @@ export const tokenReport = Type.Object({
   samples: Type.Array(
     Type.Object({
       at: time(),
-      /** Only from services. Absent before 0.6. */
+      /** Present only in the reports of services. Absent before 0.6. */
       time: Type.Optional(callTime),
       address: networkAddress(),
       userAgent: sentence(limits.userAgentCharacters),
       route: sentence(limits.routeCharacters),
-      /** Claimed by the caller, not verified. */
+      /** The host id that the caller claimed. It is not verified. */
       host: Type.Union([hostId(), Type.Null()]),
-      /** A disabled version means that the caller was refused. */
+      /** The version that the caller sent. If that version is disabled, the caller was refused. */
       version: count(1),
-      /** How often since the last report; 1 if absent. */
+      /** The number of such requests since the last report; 1 if absent. */
       count: Type.Optional(count(1)),
     }),
     { maxItems: limits.useSamplesPerToken },
@@ -69,19 +89,19 @@ export const tokenReport = Type.Object({
 });
 export type TokenReport = Static<typeof tokenReport>;
 
-/** The result of an agent's probe at its current revision. */
+/** The result of a probe: the versions that a verifier accepted and refused while the host was at `revision`. */
 export const probeReport = Type.Object({
   secret: name(),
   revision: count(),
   accepts: Type.Array(count(1), { maxItems: limits.countedVersions }),
   refuses: Type.Array(count(1), { maxItems: limits.countedVersions }),
-  /** The control: a random value was refused. */
+  /** Whether the verifier refused a random value. This control shows that it checks tokens at all. */
   randomRefused: Type.Boolean(),
   at: time(),
 });
 export type ProbeReport = Static<typeof probeReport>;
 
-/** Something that a source of evidence did not cover. The hub treats a code that it does not know as a gap, too. */
+/** Something that a source of evidence could not observe. The hub also treats an unknown `code` as a gap. */
 export const coverageGap = Type.Object({
   code: word(),
   /** A path, a process or a network address. */
@@ -95,7 +115,7 @@ export type CoverageGap = Static<typeof coverageGap>;
 
 export const coverageGaps = Type.Array(coverageGap, { maxItems: limits.gapsPerSource });
 
-/** Where and for what an agent has searched. */
+/** What an agent's scan covered: where it searched, and for what. */
 export const scanCovered = Type.Object({
   paths: Type.Array(sentence(limits.placeCharacters), { maxItems: limits.coveredPerScan }),
   encodings: Type.Array(word(), { maxItems: limits.coveredPerScan }),
@@ -109,37 +129,51 @@ export const scanCovered = Type.Object({
   uncheckedHashes: Type.Optional(count(1)),
 });
 
-/** The settings of a wrapped unit that its wrapper leaves out when it restarts the program. */
+/** The settings of a systemd unit that its wrapper does not apply when the wrapper restarts the program. */
 export const unhonoredSettings = Type.Object({
   unit: unitName(),
   settings: Type.Array(word(), { maxItems: 16 }),
 });
 
-/** A program that reads a token file, and restarts only in its turn. It appears under each of its token files. */
+/**
+ * A program that reads a token file, and that restarts only when the hub grants it a restart slot (permission for one
+ * instance to restart). The program is reported under each of its token files.
+ */
 export const programReport = Type.Object({
-  /** Unique on its host. */
+  /** The program's id, which is unique on its host. */
   id: name(),
-  /** Programs with the same service and secret share one budget. */
+  /** Programs with the same service and secret share one restart budget. */
   service: name(),
   /** `starting`, `up`, `restarting`, `failed`, `stopped`, `crashed` or `lost`. */
   state: word(),
-  /** It needs a restart to get what this token file has. */
+  /** The program must restart to load the current content of this token file. */
   isBehind: Type.Boolean(),
-  /** What a restart means for callers: `closes`, `holds` or `overlaps`. */
+  /**
+   * What a restart means for callers: `closes` (requests are lost), `holds` (requests wait) or `overlaps` (the new
+   * process starts before the old one stops).
+   */
   handover: word(),
-  /** With `closes`: new connections wait meanwhile, but one that was already open can lose a request. */
+  /**
+   * With `closes`: new connections wait during the restart, but a connection that was already open can lose a request.
+   */
   holdsOnDemand: Type.Optional(Type.Boolean()),
   budget: budget(),
-  /** How long its last restart took, or before that its start. */
+  /** How long the program's last restart took. Before its first restart, how long its start took. */
   restartMs: Type.Optional(count()),
-  /** How long systemd waits for it to stop, if that is long. */
+  /** How long systemd waits for the program to stop. Present only if that timeout is long. */
   stopMs: Type.Optional(count()),
   unhonored: Type.Optional(unhonoredSettings),
-  /** The running units that systemd restarts together with it. `program` is the id of one that is connected too. */
+  /**
+   * The running units that systemd restarts together with this program. If such a unit is also connected to the agent,
+   * `program` is its id.
+   */
   tiedUnits: Type.Optional(
     Type.Array(Type.Object({ unit: programName(), program: Type.Optional(name()) }), { maxItems: MAX_TIED_UNITS }),
   ),
-  /** A file of its unit has changed since it started, apart from secrets. `sinceMs` is on the host's clock. */
+  /**
+   * Present if a file of the program's unit has changed, other than in its secrets, since the program started. A
+   * restart would also apply that edit. `sinceMs` is a time on the host's clock.
+   */
   pendingEdit: Type.Optional(
     Type.Object({
       unit: programName(),
@@ -148,23 +182,33 @@ export const programReport = Type.Object({
       onlyWarns: Type.Optional(Type.Boolean()),
     }),
   ),
-  /** The variables in which a database of its Compose project has another version than this file. They block nothing. */
+  /**
+   * The variables in which a database container of the program's Compose project has a different version than this
+   * token file. They never block a rotation.
+   */
   staleVariables: Type.Optional(
     Type.Array(Type.Object({ unit: programName(), variable: sentence(64) }), { maxItems: MAX_STALE_VARIABLES }),
   ),
-  /** A drain command runs before each of its restarts. */
+  /** A drain command runs before each restart of the program. */
   drains: Type.Optional(Type.Boolean()),
-  /** The ids of its latest trial restarts that have passed. Absent if the agent cannot give it one. */
+  /**
+   * The ids of the program's latest trial restarts that passed. A trial restart shows before a cutover that the program
+   * can still start. Absent if the agent cannot run one for this program.
+   */
   passedTrials: Type.Optional(Type.Array(word(), { maxItems: limits.tokenFilesPerHost })),
-  /** What would keep it from restarting with another version. `problem` is an error code. */
+  /** What would prevent the program from restarting with another version. `problem` is an error code. */
   obstacle: Type.Optional(Type.Object({ problem: word(), cause: sentence(limits.placeCharacters) })),
-  /** How it failed or ended, such as `exited with status 1`. */
+  /** How the program failed or exited, such as `exited with status 1`. */
   cause: Type.Optional(sentence(limits.placeCharacters)),
-  /** Present if it has the commands to re-encrypt: its last order, and `idle`, `running`, `passed`, `unproven`, `failed` or `incomplete`. */
+  /**
+   * Present if the program has commands to re-encrypt its data. `order` is the number of the hub's last instruction to
+   * re-encrypt, and `state` is `idle`, `running`, `passed`, `unproven`, `failed` or `incomplete`.
+   */
   reencryption: Type.Optional(Type.Object({ order: count(), state: word() })),
 });
 export type ProgramReport = Static<typeof programReport>;
 
+/** The state of one token file on the host, and of the programs that read it. */
 export const tokenFileReport = Type.Object({
   name: name(),
   secret: name(),
@@ -175,6 +219,10 @@ export const tokenFileReport = Type.Object({
   digest: Type.Union([fingerprint(), Type.Null()]),
   /** The other version that the host accepts, with the same kind of digest. */
   alsoAccepts: Type.Optional(Type.Object({ version: count(1), digest: fingerprint() })),
+  /**
+   * `reloaded`: written, and its program was notified. `unreloaded`: written, but its program was not notified or
+   * restarted yet. `unwritten`: not written yet. `drifted`: modified by something other than the agent.
+   */
   state: Type.Union([
     Type.Literal('reloaded'),
     Type.Literal('unreloaded'),
@@ -182,62 +230,72 @@ export const tokenFileReport = Type.Object({
     Type.Literal('drifted'),
   ]),
   problem: Type.Optional(word()),
-  /** The configuration shows that a program checks tokens with this file. Older agents do not say. */
+  /** The configuration shows that a program checks tokens with this file. Older agents omit this field. */
   checksTokens: Type.Optional(Type.Boolean()),
-  /** For a key that signs or encrypts: its programs get every accepted version. */
+  /** For a signing or encryption key: the file's programs receive a list of all accepted versions. */
   hasList: Type.Optional(Type.Boolean()),
-  /** It is a managed file. */
+  /** The token file is a managed file. */
   inPlace: Type.Optional(Type.Boolean()),
-  /** Its server also reads a second accepted token, from a location that the agent keeps up to date. */
+  /** The file's server also reads a second accepted token, from a location that the agent keeps up to date. */
   hasSecondary: Type.Optional(Type.Boolean()),
-  /** Of a managed file, whose name means nothing to people. */
+  /** The path of a managed file. Its `name` is generated, and means nothing to an operator. */
   path: Type.Optional(sentence(limits.placeCharacters)),
-  /** For a managed file without a unit or a reload, unless it was read since the agent changed it: `unread` or `unknown`. */
+  /**
+   * For a managed file without a unit or a reload: `unread` if no read is recorded since the agent changed the file, or
+   * `unknown` if reads are not recorded. Absent once the file has been read.
+   */
   reads: Type.Optional(word()),
-  /** For a key without a list: the file has `send_only`. */
+  /** For a key without a list of versions: the token file is configured with `send_only`. */
   onlySigns: Type.Optional(Type.Boolean()),
-  /** A program restarts when the host switches, and in no other phase. Older agents do not say. */
+  /** A program restarts in the switch phase, and in no other phase. Older agents omit this field. */
   restartsAtSwitch: Type.Optional(Type.Boolean()),
-  /** The programs that take turns to restart. Absent before 0.5, and if the file can have none. */
+  /** The programs that need a restart slot to restart. Absent before 0.5, and if the file cannot have such programs. */
   programs: Type.Optional(Type.Array(programReport, { maxItems: limits.programsPerTokenFile })),
-  /** A wrapper from before 0.5 also reads the file, and restarts its program without a turn. */
+  /** A wrapper from before 0.5 also reads the file, and restarts its program without a restart slot. */
   skipsTurns: Type.Optional(Type.Literal(true)),
-  /** For `rollcall run`: the processes that have another version, or why a program did not start. */
+  /** For `rollcall run`: the processes that use another version, or why a program did not start. */
   cause: Type.Optional(sentence(limits.placeCharacters)),
   store: Type.Optional(storeReport),
-  /** Readers that may not see what the agent writes. */
+  /** Programs that read the file, but may not see what the agent writes. */
   gaps: Type.Optional(coverageGaps),
 });
 export type TokenFileReport = Static<typeof tokenFileReport>;
 
-/** Present for a service behind `rollcall run --listen`. No field holds a rotation. */
+/** Information about a service behind `rollcall run --listen`. None of these fields blocks a rotation. */
 export const wrapperNotes = Type.Object({
   /** The wrapper has refused other credentials or CORS preflights, because it does not share its port. */
   refusesOthers: Type.Optional(Type.Boolean()),
   /** The program has accepted callers with credentials of its own. */
   hasOtherLogins: Type.Optional(Type.Boolean()),
-  /** The wrapper signs JWTs anew, so the program no longer recognizes one that it has revoked by its text. */
+  /**
+   * The wrapper signs JWTs again, which changes their text. A program that revokes JWTs by their text therefore no
+   * longer recognizes a revoked one.
+   */
   signsJwts: Type.Optional(Type.Boolean()),
 });
 
-/** A program on the host that checks a shared token, declared with `probe_url` of its token file. */
+/** A program on the host that checks a shared token. The `probe_url` of its token file declares it. */
 export const serviceReport = Type.Object({
-  /** The name of its token file. */
+  /** The name of the service's token file. */
   name: name(),
   secret: name(),
   /** Which tokens the service accepted at the current revision; `null`: not known yet. */
   probe: Type.Union([probeReport, Type.Null()]),
-  /** The version that the proxy sends to the service as its fixed inner token. */
+  /** The version that the proxy sends to the service as its inner token, a fixed token that replaces the caller's. */
   innerVersion: Type.Optional(count(1)),
   wrapper: Type.Optional(wrapperNotes),
   /**
-   * Present if a check command tests the service: `two_versions` if the server accepts both versions at once, `one_version`
-   * if it has not shown that, `front` if a front does so for it, or `health` if the command cannot verify a version.
+   * Present if a check command tests the service. The value says what the command has shown:
+   * - `two_versions`: the server accepts both versions at once.
+   * - `one_version`: the server has not shown that it does.
+   * - `front`: a front accepts both versions on behalf of the server.
+   * - `health`: the command cannot verify a version.
    */
   check: Type.Optional(word()),
   /**
-   * Present if the check has a set command. `state` is `live` once the server accepts the version that the assignment with
-   * this `revision` sends, `failed` if the agent could not achieve that, and otherwise `pending`.
+   * Present if the check has a set command, which changes the value in the running server. `state` is `live` once the
+   * server accepts the version that hosts send under the assignment with this `revision`, `failed` if the agent could
+   * not achieve that, and otherwise `pending`.
    */
   setCommand: Type.Optional(
     Type.Object({ revision: count(), state: word(), cause: Type.Optional(sentence(limits.placeCharacters)) }),
@@ -251,54 +309,84 @@ export const serviceReport = Type.Object({
 });
 export type ServiceReport = Static<typeof serviceReport>;
 
-/** A program that uses a copy. For a file, the agent infers that from what the program names. */
+/**
+ * A program that uses a copy of a secret. For a copy in a file, the agent infers this from the paths that the program
+ * refers to.
+ */
 const copyReader = Type.Object({
-  /** `unit`, `unwrappable` for a unit that `rollcall run` cannot start, `wrapped` if it already does, `cron`, `container` or `process`. */
+  /**
+   * `unit`, `cron`, `container` or `process`. A unit is reported as `wrapped` if `rollcall run` already starts it, and
+   * as `unwrappable` if `rollcall run` cannot start it.
+   */
   kind: word(),
-  /** The unit or `compose:PROJECT/SERVICE`, the cron line as `FILE:LINE`, `docker:NAME`, `podman:NAME`, or the name of the process. */
+  /**
+   * The unit or `compose:PROJECT/SERVICE`, the cron line as `FILE:LINE`, `docker:NAME`, `podman:NAME`, or the name of
+   * the process.
+   */
   name: sentence(limits.placeCharacters),
   pid: Type.Optional(count(1)),
-  /** Where the program gets the token: `environment`, `arguments`, or `file` if it opens the file itself. */
+  /** Where the program reads the token: `environment`, `arguments`, or `file` if it opens the file itself. */
   source: word(),
-  /** Present if the program does not name the file: `configuration`, `package`, `directory` or `user`. */
+  /**
+   * Present if the program does not refer to the file directly. It says what suggests that the program reads the file:
+   * `configuration`, `package`, `directory` or `user`.
+   */
   clue: Type.Optional(word()),
-  /** It keeps running with what it has read, and Rollcall does not give it a new version. Only on hosts with systemd. */
+  /**
+   * The program keeps running with the value that it has read, and Rollcall does not give it a new version. Reported
+   * only on hosts with systemd.
+   */
   isUnconnected: Type.Optional(Type.Boolean()),
-  /** For a unit: whether a wrapper can move its port, so that `--listen` also works without a front. Absent before 0.6, whose connect wraps every unit. */
+  /**
+   * For a unit: whether a wrapper can move its port, so that `--listen` also works without a front. Absent before 0.6,
+   * when `service connect` wraps every unit.
+   */
   canMovePort: Type.Optional(Type.Boolean()),
-  /** For a Compose service: it is connected already, with the files that `service connect` has found. */
+  /** For a Compose service: it is already connected, with the files that `service connect` found. */
   hasFiles: Type.Optional(Type.Boolean()),
   /** For a Compose service: a `docker compose up` without `-d` runs its project, so `service connect` refuses it. */
   isAttached: Type.Optional(Type.Boolean()),
-  /** The managed file that it has read, and that nothing makes it read again. */
+  /** The managed file that the program has read, if nothing makes the program read it again. */
   file: Type.Optional(sentence(limits.placeCharacters)),
-  /** Where it listens: `HOST:PORT`, or `:PORT` for all addresses. */
+  /** Where the program listens: `HOST:PORT`, or `:PORT` for all addresses. */
   addresses: Type.Optional(Type.Array(sentence(64), { maxItems: limits.portsPerProcess })),
-  /** Present if it has copies of several secrets. */
+  /** The secrets of which the program uses copies. Present only if there are several. */
   secrets: Type.Optional(Type.Array(name(), { maxItems: limits.namedSecrets })),
 });
 
-/** A copy of a shared token outside the agent's token files: where it is and which version, never a value or a line of a file. */
+/**
+ * A copy of a shared token outside the agent's token files. The report gives its location and version, but never a
+ * value or a line of a file.
+ */
 export const tokenCopy = Type.Object({
   secret: name(),
   version: count(1),
-  /** The path of a file, the name of a process, or a container as its reader is named, with `:PATH` for a file that only it sees. */
+  /**
+   * The location of the copy: the path of a file, the name of a process, or the name of a container as in `readers`.
+   * For a file that only the container sees, `:PATH` follows that name.
+   */
   place: sentence(limits.placeCharacters),
-  /** Set for a process that has the token in its environment or arguments, or from a managed file, and for a running container. */
+  /**
+   * Set for a process that has the token in its environment or arguments, or has read it from a managed file. Also set
+   * for a running container.
+   */
   pid: Type.Optional(count(1)),
   /** Only in `hashes`: `bcrypt`, `apr1` or `sha256`. */
   hash: Type.Optional(word()),
-  /** Only in `hashes`: how many hashes of this version the file has, if several. */
+  /** Only in `hashes`: how many hashes of this version the file contains, if there are several. */
   times: Type.Optional(count(1)),
-  /** For a file that is no configuration: `database`, `map`, `log`, `cache`, `binary`, or `runtime` if a unit's start makes it. */
+  /**
+   * For a file that is not configuration: `database`, `map`, `log`, `cache`, `binary`, or `runtime` if a unit creates
+   * the file when it starts.
+   */
   fileKind: Type.Optional(word()),
   /** Programs open this text file themselves, and nothing shows that it contains settings. */
   mayBeData: Type.Optional(Type.Boolean()),
   /** The copy is the password of a credential with several fields. */
   isLogin: Type.Optional(Type.Boolean()),
-  /** The agent has recognized the copy by the fingerprint of a leaked version, whose value it lacks. */
+  /** The agent recognized the copy by the fingerprint of a leaked version, whose value the agent does not have. */
   isLeaked: Type.Optional(Type.Boolean()),
-  /** Empty if the agent cannot tell. Older agents do not say. */
+  /** The programs that use the copy. Empty if the agent cannot tell. Older agents omit this field. */
   readers: Type.Optional(Type.Array(copyReader, { maxItems: limits.readersPerCopy })),
   /** The service whose inner token this is. */
   innerOf: Type.Optional(name()),
@@ -306,7 +394,7 @@ export const tokenCopy = Type.Object({
   ports: Type.Optional(Type.Array(Type.Integer({ minimum: 1, maximum: 65_535 }), { maxItems: limits.portsPerProcess })),
 });
 
-/** What the agent finds for `service connect`, with hashes and suspects. */
+/** The result of the local search that `service connect` requests. `copies` includes hashes and suspects. */
 export const agentSearchAnswer = Type.Object({ copies: Type.Array(tokenCopy), isComplete: Type.Boolean() });
 
 /** A file, directory or process that the agent did not search. */
@@ -317,32 +405,37 @@ export const skippedPlace = Type.Object({
 
 /** The result of a search for copies of the shared tokens of this host. */
 export const scanReport = Type.Object({
-  /** The number from the response that asked for the search. */
+  /** The value of `scan` in the heartbeat response that requested the search. */
   id: count(),
   copies: Type.Array(tokenCopy, { maxItems: limits.copiesPerHost }),
-  /** Files with a hash of a token. They block nothing, and are apart so that an older hub does not take them for copies. */
+  /**
+   * Files that contain a hash of a token. They never block a rotation, and are listed separately so that an older hub
+   * does not mistake them for copies.
+   */
   hashes: Type.Optional(Type.Array(tokenCopy, { maxItems: limits.copiesPerHost })),
-  /** Daemons that only a `clue` ties to a managed file. They are apart for the same reason. */
+  /**
+   * Daemons that may read a managed file, based only on a `clue`. Listed separately for the same reason as `hashes`.
+   */
   suspects: Type.Optional(Type.Array(tokenCopy, { maxItems: limits.copiesPerHost })),
   /** How many managed files the agent had when it searched. */
   managedFiles: Type.Optional(count(1)),
-  /** How many connected units read them. */
+  /** How many connected units (systemd services that the agent restarts) read those files. */
   connectedUnits: Type.Optional(count()),
-  /** How many fingerprints of leaked versions it searched for. Absent if none, and before 0.7.0. */
+  /** How many fingerprints of leaked versions the agent searched for. Absent if none, and before 0.7.0. */
   fingerprints: Type.Optional(count(1)),
-  /** How many more copies there are. */
+  /** How many copies the agent found but does not list. */
   more: count(),
-  /** The versions that those copies belong to. If absent, they can belong to any version of any token. */
+  /** The versions of the unlisted copies. If absent, those copies can belong to any version of any token. */
   moreOf: Type.Optional(
     Type.Array(Type.Pick(tokenCopy, ['secret', 'version']), { maxItems: limits.namedSecrets * limits.countedVersions }),
   ),
-  /** Files, directories and processes that the agent could not read, or that are too large. */
+  /** The number of files, directories and processes that the agent could not read, or that are too large. */
   unread: count(),
-  /** Some of those places, with unreadable paths first. */
+  /** Some of the items that `unread` counts, with unreadable paths first. */
   skipped: Type.Array(skippedPlace, { maxItems: limits.skippedPerHost }),
   /** Whether there was enough time to search everything. */
   isComplete: Type.Boolean(),
-  /** Older agents do not say. */
+  /** What the search covered. Older agents omit this field. */
   covered: Type.Optional(scanCovered),
   /** What the search left out, besides `skipped`. */
   gaps: Type.Optional(coverageGaps),

@@ -1,6 +1,7 @@
 /**
- * All hub metrics with their labels and label values. docs/reference/metrics.md is generated from this table. Alerts
- * depend on names, types and labels, so keep them stable. Never put a host, fingerprint, address or token in a label.
+ * The definitions of all Prometheus metrics of the hub and the agent, with their labels and label values.
+ * docs/reference/metrics.md is generated from these tables. Alerts depend on names, types and labels, so keep them
+ * stable. Never put a host, fingerprint, address or token in a label.
  */
 
 import { authMethods, disablings } from '@rollcall/core/auth-methods';
@@ -12,6 +13,7 @@ import { leaseStates } from '@rollcall/core/liveness';
 export interface MetricRow {
   readonly type: 'counter' | 'gauge' | 'histogram';
   readonly help: string;
+  /** The possible values of each label. A placeholder such as `anySecret` stands for values that are not fixed. */
   readonly labels: Readonly<Record<string, readonly string[]>>;
 }
 
@@ -48,7 +50,7 @@ const secret = ['master', anySecret];
 const rotated = [...secret, 'authority', ...disablings];
 const service = [`the names of up to ${limits.servicesInMetrics} services`, ...Object.values(reservedServices)];
 const auth_method = authMethods;
-/** docs/reference/protocol.md, 8.3. */
+/** The reasons for which a host can refuse a delivery. See docs/reference/protocol.md, section 8.3. */
 const deliveryReasons = [
   ...['delivery_malformed', 'delivery_other_host', 'delivery_unknown_recipient', 'delivery_replayed'],
   ...['delivery_unknown_hub_key', 'delivery_bad_signature', 'delivery_unopenable', 'delivery_contradicts'],
@@ -437,7 +439,7 @@ export const metricTable = {
 
 export type MetricName = keyof typeof metricTable;
 
-/** The rows of `metricTable` for rehearsals. `secret`: the values of that label. */
+/** Returns the rows of `metricTable` for rehearsals. `secret` lists the values of the label `secret`. */
 export function rehearsalMetrics(secret: readonly string[]) {
   return {
     rollcall_rehearsal_running: {
@@ -458,7 +460,10 @@ export function rehearsalMetrics(secret: readonly string[]) {
   } as const;
 }
 
-/** The rows of `metricTable` for versions of secrets that the hub does not expect. `token`: the label of a shared token. */
+/**
+ * Returns the rows of `metricTable` that report unexpected versions of secrets. `token` is the value of the label
+ * `secret` that stands for a shared token.
+ */
 export function versionMetrics(token: string) {
   return {
     rollcall_hosts_reverted: {
@@ -484,7 +489,7 @@ export function versionMetrics(token: string) {
   } as const;
 }
 
-/** What `rollcall agent metrics` prints. They do not pass through the hub, which could hide an alarm. */
+/** The metrics that `rollcall agent metrics` prints. They bypass the hub, because the hub could hide an audit alarm. */
 export const agentMetricTable = {
   rollcall_agent_audit_alarm: {
     type: 'gauge',

@@ -1,4 +1,7 @@
-/** What the dashboard reads: a window of the fleet, notices of changes, and recent history. */
+/**
+ * Routes and schemas for the data that the dashboard reads: a filtered page of the fleet's hosts with totals, a stream
+ * of change notices, and recent history for charts. The routes are merged into the table in `routes.ts`.
+ */
 import { type Static, Type } from 'typebox';
 import { authMethod } from '../fleet/auth-methods.ts';
 import { hostRow, hostStatus } from '../fleet/hosts.ts';
@@ -9,7 +12,10 @@ import { digits, name, rotated, sentence, time, word } from '../schema/text-kind
 
 const { id, status, liveness, lastSeenAt, certificateExpiresAt } = hostRow.properties;
 
-/** Why a host needs an operator, the most urgent first. Except for `pending_key`, each is also a flag of the host. */
+/**
+ * The reasons why a host needs an operator's attention, the most urgent first. Except for `pending_key`, each reason
+ * also appears in the host's `flags`.
+ */
 export const attentionReasons = [
   'unreadable',
   'cloned',
@@ -34,11 +40,11 @@ const fleetQuery = Type.Object({
   offset: Type.Optional(digits()),
   /** 100 by default, and at most 500. With 0, the response has only the totals. */
   limit: Type.Optional(digits()),
-  /** A part of the host id, in any case. */
+  /** A part of the host id, matched case-insensitively. */
   search: Type.Optional(sentence(200)),
   pool: Type.Optional(name()),
   status: Type.Optional(hostStatus),
-  /** Selects only active hosts. */
+  /** This filter matches only active hosts. */
   liveness: Type.Optional(liveness),
   /** `none`: the hub has accepted no heartbeat from the host. */
   authMethod: Type.Optional(Type.Union([authMethod, Type.Literal('none')])),
@@ -61,7 +67,7 @@ export type FleetRow = Static<typeof fleetRow>;
 /** For each value of a filter, how many hosts it selects. A value that selects none is absent. */
 const hostsByValue = Type.Record(word(), count());
 
-/** Describes the whole fleet, whatever the filters are. */
+/** Describes the whole fleet, regardless of the filters. */
 const fleetTotals = Type.Object({
   hosts: count(),
   status: hostsByValue,
@@ -69,8 +75,8 @@ const fleetTotals = Type.Object({
   authMethod: hostsByValue,
   attention: hostsByValue,
   /**
-   * The client certificates of active hosts. `expiring` divides the next `lifetimeMs` into equal steps, and its last
-   * step includes later certificates.
+   * The client certificates of active hosts. `expiring` is a histogram that divides the next `lifetimeMs` into equal
+   * steps. Its last step includes the certificates that expire later.
    */
   certificates: Type.Object({ lifetimeMs: count(1), expired: count(), expiring: Type.Array(count()) }),
 });
@@ -88,11 +94,14 @@ const fleetAnswer = Type.Object({
 });
 export type FleetAnswer = Static<typeof fleetAnswer>;
 
-/** `hosts` includes their keys. `rotations` includes secrets and their callers. */
+/** The topics of change notices. `hosts` includes host keys. `rotations` includes secrets and their callers. */
 export const changeTopics = ['hosts', 'rotations', 'audit'] as const;
 export type ChangeTopic = (typeof changeTopics)[number];
 
-/** The first event names all topics. So does one event every 10 seconds, for values that change with time. */
+/**
+ * Lists the topics that the client must fetch again. The first event lists all topics. So does one event every 10
+ * seconds, to refresh values that change with time.
+ */
 const changeEvent = Type.Object({ changed: Type.Array(Type.Enum(changeTopics)) });
 export type ChangeEvent = Static<typeof changeEvent>;
 
@@ -101,7 +110,7 @@ const rate = Type.Number({ minimum: 0 });
 /** Rates are averages per second since the previous point. */
 const historyPoint = Type.Object({
   at: time(),
-  /** Heartbeats at the replica that responds. */
+  /** The rates of accepted and refused heartbeats at the hub replica that responds. */
   accepted: rate,
   refused: rate,
   /** Active hosts, by the auth method of their last heartbeat. */

@@ -1,13 +1,14 @@
 /**
- * Limits the connections of a listener. When all are in use, it closes the oldest one that has not authenticated, so
- * that idle connections of attackers cannot lock out valid clients. It never closes a connection that has
- * authenticated, unless its owner has more than its share.
+ * Limits the number of connections of a listener. When all are in use, the limiter closes the oldest connection that
+ * has not authenticated, so that an attacker's idle connections cannot lock out valid clients. An authenticated
+ * connection is never closed to make room, unless its owner already had `perOwner` protected connections when it
+ * authenticated. A network is the group of addresses that `networkOf` assigns to a client.
  */
 import type { Server, Socket } from 'node:net';
 import type { Log } from '@rollcall/core/ports';
 import { networkOf } from './network.ts';
 
-/** Networks with a recent successful authentication. They have priority when connections run out. */
+/** How many networks with a recent successful authentication are remembered. They have priority at the limit. */
 const KNOWN_NETWORKS = 20_000;
 export const CONNECTIONS_LOG_MS = 60_000; // 1 min
 
@@ -19,16 +20,19 @@ export interface ConnectionLimitOptions {
   readonly perNetwork?: number;
   /** The maximum number of connections that `keep` protects for one owner. */
   readonly perOwner?: number;
-  /** The owner of a connection for which `keep` names none. */
+  /** Returns the owner of a connection when `keep` is called without one. */
   readonly ownerOf?: (socket: Socket) => string | undefined;
   readonly clock: { monotonic(): number };
   readonly log: Log;
 }
 
 export interface ConnectionLimit {
-  /** Call when a client has authenticated over this connection. */
+  /**
+   * Protects a connection from being closed to make room, and marks its network as known. Call it when a client has
+   * authenticated over the connection. Does nothing if the owner already has `perOwner` protected connections.
+   */
   keep(socket: Socket, owner?: string): void;
-  /** Call for an address from which a client authenticated before the hub started. */
+  /** Marks the network of `address` as known. Call it for clients that authenticated before the hub started. */
   expect(address: string): void;
 }
 
@@ -40,6 +44,10 @@ interface Connection {
   owner?: string | undefined;
 }
 
+/**
+ * Starts to enforce the limits on `server`, and returns the functions with which the caller reports authenticated
+ * clients. If no connection can be closed to make room, the new connection is closed instead.
+ */
 export function limitConnections(server: Server, options: ConnectionLimitOptions): ConnectionLimit {
   const { perNetwork = options.connections, perOwner = Number.POSITIVE_INFINITY } = options;
   server.maxConnections = options.connections;
@@ -48,10 +56,10 @@ export function limitConnections(server: Server, options: ConnectionLimitOptions
   const half = Math.ceil(options.connections / 2);
   const unauthenticated = new Map<Key, Connection>();
   const authenticated = new Map<Key, Connection>();
-  /** Saves building a key for every heartbeat. */
+  /** The sockets that `keep` has protected. This avoids building a key for every heartbeat. */
   const keptSockets = new WeakSet<Socket>();
-  const heldBy = new Map<string, number>();
-  const keptFor = new Map<string, number>();
+  const countByNetwork = new Map<string, number>();
+  const protectedCountByOwner = new Map<string, number>();
   const known = new Set<string>();
   const logClosed = createCloseLog(options);
 
@@ -66,8 +74,8 @@ export function limitConnections(server: Server, options: ConnectionLimitOptions
     const pool = [unauthenticated, authenticated].find((candidate) => candidate.get(key) === connection);
     if (pool === undefined) return;
     pool.delete(key);
-    addTo(heldBy, connection.network, -1);
-    if (connection.owner !== undefined) addTo(keptFor, connection.owner, -1);
+    addTo(countByNetwork, connection.network, -1);
+    if (connection.owner !== undefined) addTo(protectedCountByOwner, connection.owner, -1);
   };
 
   const close = (key: Key, connection: Connection) => {
@@ -76,19 +84,21 @@ export function limitConnections(server: Server, options: ConnectionLimitOptions
   };
 
   /**
-   * Picks the oldest unauthenticated connection to evict. A connection from a known network is evicted only for another
-   * from a known network, unless its network holds more than half of all connections.
+   * Returns the oldest unauthenticated connection that may be closed to make room for `incoming`, or `undefined` if
+   * there is none. If the network of `incoming` is at its own limit, only that network's connections qualify.
+   * Otherwise, a connection from a known network is closed only as a last resort, and only for another connection from
+   * a known network, unless its network has more than half of all connections.
    */
   const findToClose = (incoming: Connection): [Key, Connection] | undefined => {
-    const isNetworkFull = (heldBy.get(incoming.network) ?? 0) >= perNetwork;
-    let second: [Key, Connection] | undefined;
+    const isNetworkFull = (countByNetwork.get(incoming.network) ?? 0) >= perNetwork;
+    let lastResort: [Key, Connection] | undefined;
     for (const entry of unauthenticated) {
       const [, { isExpected, network }] = entry;
       if (isNetworkFull && network !== incoming.network) continue;
-      if (isNetworkFull || !isExpected || (heldBy.get(network) ?? 0) > half) return entry;
-      second ??= entry;
+      if (isNetworkFull || !isExpected || (countByNetwork.get(network) ?? 0) > half) return entry;
+      lastResort ??= entry;
     }
-    return incoming.isExpected ? second : undefined;
+    return incoming.isExpected ? lastResort : undefined;
   };
 
   server.on('connection', (socket: Socket) => {
@@ -101,7 +111,7 @@ export function limitConnections(server: Server, options: ConnectionLimitOptions
     if (reset !== undefined) close(key, reset);
     const network = remoteAddress === undefined ? 'unix' : networkOf(remoteAddress);
     const connection: Connection = { socket, network, isExpected: known.has(network) };
-    if (unauthenticated.size + authenticated.size >= connections || (heldBy.get(network) ?? 0) >= perNetwork) {
+    if (unauthenticated.size + authenticated.size >= connections || (countByNetwork.get(network) ?? 0) >= perNetwork) {
       const toClose = findToClose(connection);
       logClosed(toClose === undefined ? 'new' : 'old');
       if (toClose === undefined) {
@@ -111,11 +121,11 @@ export function limitConnections(server: Server, options: ConnectionLimitOptions
       close(...toClose);
     }
     unauthenticated.set(key, connection);
-    addTo(heldBy, network, 1);
+    addTo(countByNetwork, network, 1);
     socket.once('close', () => release(key, connection));
   });
 
-  // The connection inside a tunnel counts instead of the one around it.
+  // When a connection becomes a tunnel, the connection inside the tunnel counts instead of the outer one.
   server.on('tunnel', (socket: Socket) => {
     const key = keyOf(socket);
     const connection = unauthenticated.get(key) ?? authenticated.get(key);
@@ -124,15 +134,15 @@ export function limitConnections(server: Server, options: ConnectionLimitOptions
 
   return {
     expect: (address) => addKnown(networkOf(address)),
-    keep: (socket, named) => {
+    keep: (socket, givenOwner) => {
       if (keptSockets.has(socket)) return;
       const key = keyOf(socket);
       const connection = unauthenticated.get(key);
       if (connection === undefined) return;
-      const owner = named ?? options.ownerOf?.(socket);
+      const owner = givenOwner ?? options.ownerOf?.(socket);
       if (owner !== undefined) {
-        if ((keptFor.get(owner) ?? 0) >= perOwner) return;
-        addTo(keptFor, owner, 1);
+        if ((protectedCountByOwner.get(owner) ?? 0) >= perOwner) return;
+        addTo(protectedCountByOwner, owner, 1);
       }
       connection.owner = owner;
       unauthenticated.delete(key);
@@ -152,15 +162,16 @@ function addTo(counts: Map<string, number>, key: string, change: number): void {
 type Key = string | Socket;
 
 /**
- * TCP connections are identified by their addresses, because TLS wraps the socket in another object. A client can use one port for
- * several addresses of the server.
+ * Returns the key under which a connection is tracked. TCP connections are identified by their addresses, because TLS
+ * wraps the socket in another object. The local address is included because a client can use one port for several
+ * addresses of the server.
  */
 function keyOf(socket: Socket): Key {
   const { remoteAddress, remotePort, localAddress } = socket;
   return remoteAddress === undefined ? socket : `${remoteAddress} ${remotePort} ${localAddress}`;
 }
 
-/** Logs at most one line per minute. */
+/** Returns a function that counts closed connections, and logs the counts at most once per minute. */
 function createCloseLog({ listener, connections, clock, log }: ConnectionLimitOptions): (which: 'old' | 'new') => void {
   const closed = { old: 0, new: 0 };
   let nextAtMs = Number.NEGATIVE_INFINITY;

@@ -1,6 +1,7 @@
 /**
- * String types for all schemas. Each declares its kind, so that a test can check that no response has a field for a
- * secret.
+ * The string types from which all API schemas are built. Each function returns a TypeBox string schema with a maximum
+ * length and a `kind`, which says what the string contains. A test uses the kinds to check that no response has a field
+ * for a secret.
  */
 
 import { disablings } from '@rollcall/core/auth-methods';
@@ -46,15 +47,15 @@ export const hostId = (): TString =>
 /** A host id, or a prefix that ends with `*`. */
 export const hostPattern = (): TString =>
   text('host-id', { maxLength: limits.hostIdCharacters, pattern: '^(?:[A-Za-z0-9][A-Za-z0-9._-]*\\*?|\\*)$' });
-/** Name of a secret or purpose. */
+/** The name of a secret, or of another object such as a pool or token file. */
 export const name = (): TString =>
   text('name', { maxLength: limits.secretNameCharacters, pattern: '^[a-z0-9-]{1,64}$' });
-/** What a rotation is about: a secret, or the auth method that it disables. */
+/** The subject of a rotation: the name of a secret, or the auth method that the rotation disables. */
 export const rotated = (): TString =>
   text('name', { maxLength: limits.secretNameCharacters, pattern: `^(?:${disablings.join('|')}|[a-z0-9-]{1,64})$` });
 export const serviceIdentity = (): TString => text('name', { maxLength: 64, pattern: SERVICE_IDENTITY.source });
 export const unitName = (): TString => text('name', { maxLength: 255, pattern: '^\\w[\\w:.@\\\\-]*$' });
-/** A unit, or a Compose service as `compose:PROJECT/SERVICE`. */
+/** A systemd unit, or a Compose service as `compose:PROJECT/SERVICE`. */
 export const programName = (): TString => text('name', { maxLength: 255, pattern: '^\\w[\\w:.@/\\\\-]*$' });
 /** RFC 3339 in UTC. */
 export const time = (): TString => text('time', { maxLength: 40, pattern: '^\\d{4}-\\d\\d-\\d\\dT[0-9:.]+Z$' });
@@ -88,7 +89,7 @@ export const word = (): TString => text('word', { maxLength: 64, pattern: '^[A-Z
 export const budget = (): TString => text('word', { maxLength: 5, pattern: BUDGET_PATTERN.source });
 /**
  * A participant of a rotation: a host id, `HOST/NAME` for a service of a host, `caller:NAME` for a caller that is not a
- * host, `all` for every host of the registry.
+ * host, or `all` for every registered host.
  */
 export const participant = (): TString => text('word', { maxLength: 193, pattern: '^[A-Za-z0-9][A-Za-z0-9._:/-]*$' });
 /** A whole number in a query. */

@@ -1,4 +1,8 @@
-/** Rehearsals and their reports, and the schedules of rehearsals and rotations. The routes are merged into `routes`. */
+/**
+ * Operator routes and schemas for rehearsals, and for the schedules of both rehearsals and rotations. A rehearsal is a
+ * trial rotation that always rolls back, and its findings are the problems that it reports. The routes are merged into
+ * the table in `routes.ts`.
+ */
 import { type Static, Type } from 'typebox';
 import { revertedRow } from '../fleet/owners.ts';
 import { count } from '../heartbeat/heartbeat.ts';
@@ -19,22 +23,25 @@ export const rehearsalReport = Type.Object({
       Type.Literal('unreadable'),
     ]),
   ),
-  /** The phases that have ended. */
+  /** The phases that have finished. */
   phases: Type.Array(Type.Object({ phase, durationMs: count() })),
   /** The number of findings. `findings` may list fewer. */
   found: count(),
   findings: Type.Array(Type.Object({ phase, ...blocker.properties })),
-  /** Unverified items that only warn. They are no findings. Absent if there are none. */
+  /** Unverified items (things that Rollcall cannot observe) that are only warnings, not findings. Absent if none. */
   warnings: Type.Optional(Type.Array(unverifiedRow)),
-  /** Hosts that had reverted when the hub began the rollback. Absent if there were none. */
+  /** Hosts that had gone back to an older version when the hub began the rollback. Absent if there were none. */
   reverted: Type.Optional(Type.Array(revertedRow)),
-  /** The current phase has outlasted its time limit by an hour. */
+  /** The current phase has exceeded its time limit by an hour. */
   overdue: Type.Boolean(),
 });
 export type RehearsalReport = Static<typeof rehearsalReport>;
 
 const terms = {
-  /** How long verifiers watch for callers of the old version; by default, the quiet window. */
+  /**
+   * How long the observe phase watches for callers of the old version. The default is the quiet window, the time for
+   * which a real rotation requires the old version to be unused.
+   */
   observeMs: Type.Optional(count(1)),
   /** How long a phase may stay blocked. */
   phaseTimeoutMs: Type.Optional(count(1)),
@@ -49,17 +56,20 @@ export type ScheduleBody = Static<typeof scheduleBody>;
 
 const scheduleRow = Type.Object({
   secret: name(),
-  /** A period has the form `@every 30d`. `null` if the schedule is damaged, or if an overdue rehearsal has none. */
+  /**
+   * A cron expression, or a period such as `@every 30d`. `null` if the stored schedule is damaged, or if the row
+   * describes an overdue rehearsal that has no schedule.
+   */
   cron: nullable(sentence(200)),
-  /** `null` while a rehearsal of this secret runs. */
+  /** When the next run is due. `null` while a rehearsal of this secret runs. */
   due: nullable(time()),
   overdue: Type.Boolean(),
-  /** The error code of the last attempt to start, what holds up the running run, or `rolled_back`. */
+  /** The error code of the last attempt to start, what blocks the run in progress, or `rolled_back`. */
   problem: nullable(word()),
 });
 export type ScheduleRow = Static<typeof scheduleRow>;
 
-/** Shared tokens only. By default, a scheduled rotation advances until before `disable`. */
+/** Options for shared tokens only. By default, a scheduled rotation advances until just before `disable`. */
 const rotationTerms = { auto: Type.Optional(auto), batch: Type.Optional(count(1)) };
 
 const rotationScheduleBody = Type.Object({ secret: rotated(), cron: sentence(200), ...rotationTerms });
@@ -68,21 +78,24 @@ export type RotationScheduleBody = Static<typeof rotationScheduleBody>;
 export const rotationScheduleRow = Type.Object({
   ...scheduleRow.properties,
   ...rotationTerms,
-  /** Of `cron`; UTC if absent. */
+  /** The time zone of `cron`; UTC if absent. */
   timeZone: Type.Optional(sentence(64)),
-  /** Runs finish by themselves, unless `auto` is `off`. */
+  /** Runs finish without an operator, unless `auto` is `off`. */
   unattended: Type.Optional(Type.Boolean()),
-  /** The run is on time, but the secret is older than its period, as when the run waits for the allowed hours. */
+  /**
+   * The run is on time, but the secret is older than its period, for example because the run waits for the hours that
+   * the policy allows.
+   */
   outlived: Type.Optional(Type.Boolean()),
-  /** The last run has not ended, and `problem` is about that run. */
+  /** The last run has not finished, and `problem` describes that run. */
   running: Type.Optional(Type.Boolean()),
 });
 export type RotationScheduleRow = Static<typeof rotationScheduleRow>;
 
 const calendar = Type.Object({
-  /** Of rehearsals. */
+  /** The schedules of rehearsals. */
   schedules: Type.Array(scheduleRow),
-  /** Of real rotations. Absent if there are none. */
+  /** The schedules of real rotations. Absent if there are none. */
   rotations: Type.Optional(Type.Array(rotationScheduleRow)),
 });
 export type Calendar = Static<typeof calendar>;
@@ -95,7 +108,7 @@ export const rehearsalRoutes = {
     'List the latest rehearsals with their reports, newest first',
     Type.Object({ rehearsals: Type.Array(rehearsalReport) }),
   ),
-  /** `:id` may be the name of a secret: its newest rehearsal. */
+  /** `:id` may also be the name of a secret, which selects its newest rehearsal. */
   showRehearsal: get('operator', '/v1/rehearsals/:id', 'viewer', 'Show the report of a rehearsal', rehearsalReport),
   startRehearsal: post(
     'operator',

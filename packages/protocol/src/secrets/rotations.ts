@@ -1,4 +1,14 @@
-/** Rotations and readiness. */
+/**
+ * Schemas for the operator routes that start, show and control rotations, and for the readiness check.
+ *
+ * A rotation replaces version `from` of a secret with version `to`, in four phases. In accept, verifiers (programs that
+ * check the secret) start to accept the new version. In switch, callers start to send it. In observe, the hub waits
+ * until the old version is unused. In disable, verifiers start to reject the old version. A rollback runs through
+ * `reverting` and `withdrawing` to `rolled_back`.
+ *
+ * A blocker prevents a phase from finishing. An unverified item is something that a phase depends on, but that Rollcall
+ * cannot observe. A managed file is a user's own file in which the agent replaces only the secret.
+ */
 
 import { limits } from '@rollcall/core/limits';
 import { type Static, Type } from 'typebox';
@@ -37,22 +47,30 @@ export const phase = Type.Union([
 /** Whether tests have shown that a finished rotation worked. */
 export const verification = Type.Object({
   verified: Type.Boolean(),
-  /** Empty if it is verified. docs/reference/evidence.md lists the codes, and a later release may add some. */
+  /**
+   * Why the rotation is not verified; empty if it is. docs/reference/evidence.md lists the codes, and a later release
+   * may add more.
+   */
   reasons: Type.Array(Type.Object({ code: word(), text: sentence(), nextStep: Type.Optional(sentence()) })),
 });
 
 export const reason = Type.Union([Type.Literal('planned'), Type.Literal('leak')]);
 
-/** How far the rotation advances automatically. */
+/** How far the rotation advances without an operator: not at all, until just before `disable`, or to the end. */
 export const auto = Type.Union([Type.Literal('off'), Type.Literal('to_disable'), Type.Literal('all')]);
 
-/** An operator's reason, or the host that rejected its delivery and why. */
+/**
+ * Why a rotation is paused: a stated reason, or a host that rejected the delivery of its secret, with the error code.
+ */
 const pauseReason = Type.Union([
   Type.Object({
     reason: sentence(200),
-    /** The hub has returned all hosts to the old version, until this verifier accepts the new one. */
+    /**
+     * The verifier that refuses the new version. The hub has moved all hosts back to the old version until this
+     * verifier accepts the new one.
+     */
     refusedBy: Type.Optional(sentence(200)),
-    /** An operator has paused the rotation during the return for this verifier. */
+    /** The former value of `refusedBy`, if an operator's pause has replaced the hub's pause for that verifier. */
     returnedFor: Type.Optional(sentence(200)),
   }),
   Type.Object({ host: hostId(), problem: word() }),
@@ -68,14 +86,17 @@ export const rotationRow = Type.Object({
   startedAt: time(),
   excluded: Type.Array(participant()),
   pausedBecause: nullable(pauseReason),
-  /** Shared tokens only. */
+  /** The options of this rotation. Present only for shared tokens. */
   terms: Type.Optional(
     Type.Object({ auto, batch: count(1), grows: Type.Optional(Type.Boolean()), deadline: nullable(time()) }),
   ),
 });
 export type RotationRow = Static<typeof rotationRow>;
 
-/** What keeps a phase from ending: `BlockerCode` in core has the codes, and `Reason` says what the other fields mean. */
+/**
+ * Something that prevents a phase from finishing. `BlockerCode` in the core package lists the codes, and `Reason` there
+ * explains the remaining fields.
+ */
 export const blocker = Type.Object({
   /** A host, a caller, a replica of the hub or a network address. Otherwise the name of the secret, or `registry`. */
   who: sentence(200),
@@ -87,30 +108,39 @@ export const blocker = Type.Object({
   address: Type.Optional(networkAddress()),
   userAgent: Type.Optional(sentence(limits.userAgentCharacters)),
   tokenFile: Type.Optional(name()),
-  /** Of that token file, if it is a managed file. */
+  /** The path of that token file, if it is a managed file. */
   path: Type.Optional(sentence(limits.placeCharacters)),
+  /** The host that currently has the restart slot (permission to restart) that the token file's program waits for. */
   waitsFor: Type.Optional(sentence(200)),
+  /**
+   * The path or process name of a copy of the old version, a path that could not be searched, or an issuer's error.
+   * With `tokenFile`: the cause of the problem.
+   */
   place: Type.Optional(sentence(limits.placeCharacters)),
   pid: Type.Optional(count(1)),
+  /** How many more copies are on the host. `others` lists those that the host has reported individually. */
   more: Type.Optional(count()),
   others: Type.Optional(
     Type.Array(Type.Object({ place: sentence(limits.placeCharacters), pid: Type.Optional(count(1)) })),
   ),
   problem: Type.Optional(word()),
-  /** The version has leaked, so its caller or holder may be the intruder. */
+  /** The version has leaked, so the caller that sends it or the host that has it may be the intruder. */
   isLeaked: Type.Optional(Type.Boolean()),
-  /** How many things the evidence has missed. */
+  /** How many items a source of evidence has missed. */
   count: Type.Optional(count(1)),
-  /** Whether it needs only time, or a fix. */
+  /** `waiting` if the blocker clears with time, or `blocked` if it needs a fix. */
   verdict: Type.Optional(Type.Union([Type.Literal('waiting'), Type.Literal('blocked')])),
-  /** Since when it has lasted, if it normally clears within minutes and has taken far longer. The verdict stays `waiting`. */
+  /**
+   * When the blocker began, if it normally clears within minutes but has lasted far longer. The verdict stays
+   * `waiting`.
+   */
   stuckSince: Type.Optional(time()),
-  /** How many further blockers of this kind the query has left out. */
+  /** How many further blockers of this kind were omitted because of `perKind`. */
   unlisted: Type.Optional(count(1)),
 });
 export type BlockerRow = Static<typeof blocker>;
 
-/** The paths of the managed files, which other fields give by their generated names. Absent if there are none. */
+/** The paths of the managed files, which other fields refer to by generated names. Absent if there are none. */
 export const managedFiles = Type.Optional(
   Type.Array(Type.Object({ name: name(), path: sentence(limits.placeCharacters) })),
 );
@@ -132,16 +162,18 @@ export const unverifiedRow = Type.Object({
     'isLeaked',
     'unlisted',
   ]).properties,
-  /** Until then, the hub waits for the next run of this caller, and no person is needed. */
+  /** Until this time, the hub waits for the next run of this caller, and no operator action is needed. */
   until: Type.Optional(time()),
   /** An operator has accepted the item for all rotations of the secret. */
   accepted: Type.Optional(acceptance),
-  /** With `accepted`: the hub lets the item pass, because unverified items only warn for this secret. */
+  /**
+   * With `accepted`: the item does not stop the rotation, because unverified items are only warnings for this secret.
+   */
   isWarning: Type.Optional(Type.Boolean()),
 });
 export type UnverifiedRow = Static<typeof unverifiedRow>;
 
-/** Rows with the same cause and place, the unusual group first. `Group` in core describes the fields. */
+/** Rows grouped by cause and location, the unusual group first. `Group` in the core package describes the fields. */
 const groupList = Type.Object({
   groups: Type.Array(
     Type.Object({
@@ -153,7 +185,7 @@ const groupList = Type.Object({
       earliestAt: Type.Optional(time()),
     }),
   ),
-  /** Includes the groups that are not listed. */
+  /** The number of groups, including those that are not listed. */
   total: count(),
 });
 
@@ -164,31 +196,45 @@ export const showRotationQuery = Type.Object({
 
 export const rotationStatus = Type.Object({
   rotation: rotationRow,
+  /** The status of the issuer, the part of an agent that creates this secret's database logins or API keys. */
   issuer: Type.Optional(issuerRow),
-  /** Leg 1 moves to a second login, and leg 2 back to `login`. `other` is the id of the other leg, once it exists. */
+  /**
+   * Which pass of a database rotation this is. Pass 1 moves programs to a temporary login, and pass 2 moves them back
+   * to `login`. `other` is the rotation id of the other pass, once that pass exists.
+   */
   leg: Type.Optional(
     Type.Object({
       number: count(1),
       login: sentence(),
       other: Type.Optional(word()),
       followsLeak: Type.Optional(Type.Boolean()),
-      /** The old version that gets `login` when this leg ends. The way back waits until it is disabled again. */
+      /**
+       * The old version that is enabled on `login` when this pass finishes. Moving programs back to `login` waits until
+       * that version is disabled again.
+       */
       enables: Type.Optional(count(1)),
     }),
   ),
-  /** The phase can end when this list is empty. */
+  /** The phase can finish when this list is empty. */
   blockers: Type.Array(blocker),
-  /** Items that are not accepted stop automatic advancing. The route that advances ignores them. */
+  /** Items that are not accepted stop the hub from advancing automatically. The route that advances ignores them. */
   unverified: Type.Optional(Type.Array(unverifiedRow)),
-  /** Only with `perKind`, which also limits the groups and their names. Covers the rows that the two lists leave out. */
+  /**
+   * Present only with `perKind`, which also limits the groups and their names. The groups also cover the rows that
+   * `blockers` and `unverified` omit.
+   */
   grouped: Type.Optional(Type.Object({ blockers: groupList, unverified: groupList })),
-  /** Of the phase as a whole. Absent once the rotation has ended. */
+  /** The verdict for the phase as a whole. Absent once the rotation has finished. */
   verdict: Type.Optional(
     Type.Union([Type.Literal('proven'), Type.Literal('waiting'), Type.Literal('blocked'), Type.Literal('unverified')]),
   ),
   /**
-   * What happens next. Absent once the rotation has ended. `held` waits for the allowed hours, `awaiting` for callers to settle,
-   * and `publishing` for verifiers to fetch a JWT key. The hub ends an `automatic` phase, and an operator one that is `ready` or `unverified`.
+   * What happens next. Absent once the rotation has finished.
+   * - `held`: the rotation waits for the hours that the policy allows.
+   * - `awaiting`: it waits for callers to settle, so that they are not expected to send the old version again.
+   * - `publishing`: it waits for verifiers to fetch a JWT key.
+   * - `automatic`: the hub advances to the next phase by itself.
+   * - `ready` or `unverified`: an operator must advance it.
    */
   outlook: Type.Optional(
     Type.Union([
@@ -203,7 +249,10 @@ export const rotationStatus = Type.Object({
       Type.Literal('ready'),
     ]),
   ),
-  /** What the state of the rotation allows, whatever the operator's role. Absent once the rotation has ended, unless it can still be rolled back. */
+  /**
+   * The actions that the state of the rotation allows, regardless of the operator's role. Absent once the rotation has
+   * finished, unless it can still be rolled back.
+   */
   actions: Type.Optional(Type.Object({ advance: Type.Boolean(), pause: Type.Boolean(), rollBack: Type.Boolean() })),
   /** Shared tokens only: token files without a probe, which are assumed to only send. */
   assumedSenders: Type.Optional(Type.Array(sentence(200))),
@@ -216,13 +265,16 @@ export const rotationStatus = Type.Object({
       owner: Type.Optional(sentence(200)),
       unattended: Type.Optional(Type.Boolean()),
       isUnreadable: Type.Optional(Type.Boolean()),
-      /** A schedule started the rotation. With `unattended`, it then finishes unless `auto` is `off`. */
+      /** A schedule started the rotation. With `unattended`, the rotation finishes by itself unless `auto` is `off`. */
       isScheduled: Type.Optional(Type.Boolean()),
-      /** The next step waits only for the allowed hours, which begin then. */
+      /** The start of the next allowed hours, if the next step waits for nothing else. */
       heldUntil: Type.Optional(time()),
     }),
   ),
-  /** Present from the switch phase on, if the rotation is the newest cutover of its secret. */
+  /**
+   * Describes a cutover, in which all hosts switch at the same moment. Present from the switch phase on, if the
+   * rotation is the newest cutover of its secret.
+   */
   cutover: Type.Optional(
     Type.Object({
       /** docs/reference/cutovers.md lists the steps. */
@@ -234,12 +286,13 @@ export const rotationStatus = Type.Object({
     }),
   ),
   progress: Type.Object({ accepting: count(), switched: count(), proven: count(), total: count() }),
-  /** Hosts that have newer tokens than the hub knows, as after a restore. Absent if there are none. */
+  /** Hosts that have newer tokens than the hub knows, as after a restore from backup. Absent if there are none. */
   ahead: Type.Optional(Type.Array(hostId())),
   /** With `ahead`: whether these are more than half of the active hosts that have the secret. */
   isMajorityAhead: Type.Optional(Type.Boolean()),
   /** Hosts that have not reported since a restore. Absent if there are none. */
   unreported: Type.Optional(Type.Array(hostId())),
+  /** The recorded uses of the old version. */
   oldUses: Type.Object({
     /** The hub has no data for a part of the rotation, for example because it crashed. */
     hasGap: Type.Optional(Type.Boolean()),
@@ -248,7 +301,7 @@ export const rotationStatus = Type.Object({
     count: count(),
     sources: Type.Array(
       Type.Object({
-        /** Verified if `proven` is true, otherwise only claimed by the caller; `null` if unknown. */
+        /** The caller's host: verified if `proven` is true, otherwise only claimed by the caller; `null` if unknown. */
         host: nullable(hostId()),
         proven: Type.Optional(Type.Boolean()),
         address: networkAddress(),
@@ -266,7 +319,7 @@ export const rotationStatus = Type.Object({
    */
   callersBehind: Type.Array(
     Type.Object({
-      /** Claimed by the caller, not verified. */
+      /** The host id that the caller claimed. It is not verified. */
       host: nullable(hostId()),
       address: networkAddress(),
       userAgent: sentence(limits.userAgentCharacters),
@@ -277,36 +330,43 @@ export const rotationStatus = Type.Object({
     }),
   ),
   verifyUntil: nullable(time()),
-  /** The trust record rejects the old version, whatever the phase and the deadline. */
+  /**
+   * The old version is rejected regardless of the phase and the deadline, because it is revoked in the trust record
+   * (the file that keeps revocations outside the hub's database).
+   */
   oldRevoked: Type.Optional(Type.Boolean()),
   /** Only in the phase `done`, and not from a hub before 0.7.0. */
   verification: Type.Optional(verification),
   /**
-   * Managed files without a unit or a reload that contain the new version. `reads` is `unread` if no read is recorded since
-   * the change, or `unknown` if the file system does not record reads. They block nothing. Absent if there are none.
+   * Managed files that contain the new version, but have no unit to restart and no reload. `reads` is `unread` if no
+   * read is recorded since the change, or `unknown` if the file system does not record reads. These files never block a
+   * rotation. Absent if there are none.
    */
   unreadFiles: Type.Optional(
     Type.Array(Type.Object({ host: hostId(), path: sentence(limits.placeCharacters), reads: word() })),
   ),
   /**
-   * The variables in which a database container has kept a replaced password, because only its first start reads them.
-   * They block nothing. Absent if there are none.
+   * The variables in which a database container still has a replaced password, because the container reads them only at
+   * its first start. They never block a rotation. Absent if there are none.
    */
   staleVariables: Type.Optional(
     Type.Array(Type.Object({ host: hostId(), unit: sentence(limits.placeCharacters), variable: sentence(64) })),
   ),
-  /** Of all rotations of the secret. */
+  /** Covers all rotations of the secret, not only this one. */
   oldValues,
   /** Shared tokens only: callers rejected for sending the version that this rotation disabled, newest first. */
   refusedCallers: Type.Optional(Type.Array(refusedCaller)),
-  /** Absent if no host has reverted. */
+  /** Hosts that have gone back to an older version. Absent if there are none. */
   reverted: Type.Optional(Type.Array(revertedRow)),
-  /** Shared tokens only. Absent if no host may still accept a version that the hub rejects. */
+  /** Shared tokens only: hosts that may still accept a version that the hub rejects. Absent if there are none. */
   unconfirmed: Type.Optional(Type.Array(unconfirmedRow)),
   innerTokens,
-  /** Shared tokens in observe only: active hosts that are not searched for copies because they do not have the token. */
+  /**
+   * Shared tokens in observe only: the number of active hosts that do not have the token, and so cannot search for
+   * copies of it.
+   */
   unassignedHosts: Type.Optional(count(1)),
-  /** Authority only: long-silent hosts that the rotation does not wait for. */
+  /** Certificate authority only: hosts that have been silent for so long that the rotation does not wait for them. */
   asleep: Type.Optional(Type.Array(hostId())),
   /** Hosts that the deadline has locked out. */
   cutOff: Type.Array(participant()),
@@ -321,11 +381,14 @@ export type RotationStatus = Static<typeof rotationStatus>;
 
 export const startRotationAnswer = Type.Object({
   ...rotationStatus.properties,
-  /** The id of the running rotation or rehearsal that this one replaced. */
+  /** The id of the running rotation or rehearsal (a trial rotation) that this rotation replaced. */
   superseded: Type.Optional(word()),
-  /** Only after a leak. */
+  /** Only after a leak: the ways in which someone with a copy of a host can still obtain new versions. */
   openAccess: Type.Optional(openAccess),
-  /** Where the rotation will first stop despite `auto`. With `isSelfReported`, it waits in observe in any case. */
+  /**
+   * Where the rotation will first stop despite `auto`. With `isSelfReported`, it stops in observe even without
+   * unverified items, because some of the probe results are reported by agents.
+   */
   willStop: Type.Optional(
     Type.Object({ phase, unverified: Type.Array(unverifiedRow), isSelfReported: Type.Boolean() }),
   ),
@@ -336,7 +399,7 @@ export const listRotationsAnswer = Type.Object({
   rotations: Type.Array(
     Type.Object({
       ...rotationRow.properties,
-      /** Only in the phase `done`. The status of the rotation has the reasons. */
+      /** Only in the phase `done`: whether tests showed that the rotation worked. Its status lists the reasons. */
       verified: Type.Optional(Type.Boolean()),
     }),
   ),
@@ -346,7 +409,7 @@ export const startRotationBody = Type.Object({
   secret: rotated(),
   reason: Type.Optional(reason),
   exclude: Type.Optional(Type.Array(participant())),
-  /** After a leak: when the old version stops verifying. */
+  /** After a leak: when the hub starts to reject the old version, regardless of blockers. */
   deadline: Type.Optional(time()),
   /** Shared tokens only: how far to advance automatically, and how many callers switch at a time. */
   auto: Type.Optional(auto),
@@ -356,6 +419,7 @@ export const startRotationBody = Type.Object({
 });
 export type StartRotationBody = Static<typeof startRotationBody>;
 
+/** The request to start a rotation to a value that the operator supplies. */
 export const addVersionBody = Type.Object({
   ...Type.Omit(startRotationBody, ['secret']).properties,
   value: secretIn(limits.importedTokenMaxCharacters),
@@ -383,6 +447,7 @@ const problemRow = Type.Object({
   text: Type.Optional(sentence()),
 });
 
+/** Says whether the previous version of the master key can be retired without locking out hosts. */
 export const readinessAnswer = Type.Object({
   ready: Type.Boolean(),
   safeToRetire: Type.Record(name(), Type.Boolean()),

@@ -1,4 +1,8 @@
-/** Operator routes for secrets and their versions, merged into `routes`. */
+/**
+ * The operator API's routes for secrets and their versions, which are merged into the table in `routes.ts`. Each entry
+ * gives the listener, the path, the lowest role that may call it, a summary and the schemas. A dependent is a service,
+ * store or issuer that relies on a secret, and an issuer is the part of an agent that creates credentials.
+ */
 
 import { limits } from '@rollcall/core/limits';
 import { type Static, Type } from 'typebox';
@@ -33,16 +37,18 @@ import {
 } from './secrets.ts';
 import { summariesAnswer, summariesQuery } from './summaries.ts';
 
-/** `secret adopt` without a file. */
+/**
+ * The request of `secret adopt` without a file: a restored hub takes over the tokens that agents have returned to it.
+ */
 const adoptFromHostsBody = Type.Object({
-  /** The version that must become current, as a dry run has named it. */
+  /** The version that must become current, as reported by a dry run. */
   send: Type.Optional(count(1)),
   dryRun: adoptTokensBody.properties.dryRun,
 });
 
 const adoptFromHostsAnswer = Type.Object({ ...adoptTokensAnswer.properties, send: count(1) });
 
-/** Retires dependents of a secret. */
+/** The request to retire dependents of a secret that have lost their agent. */
 const retireDependentsBody = Type.Object({
   /** `HOST/NAME`, the URI of a store, `issuer`, or `pool:POOL` for the services of that pool. */
   dependents: Type.Array(sentence(limits.placeCharacters), { minItems: 1, maxItems: 100 }),
@@ -211,7 +217,7 @@ export const secretRoutes = {
     verifiersBody,
     listVerifiersAnswer,
   ),
-  /** For admins only, because that host receives every version. */
+  /** For admins only, because the issuer's host receives every version. */
   setIssuer: post(
     'operator',
     '/v1/secrets/:name/issuer',

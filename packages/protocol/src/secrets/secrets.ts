@@ -1,4 +1,11 @@
-/** Secrets. Requests may contain values, but responses contain only metadata. */
+/**
+ * Schemas for the operator routes that create, show, scan for and change secrets. `secret-routes.ts` defines the
+ * routes. Requests may contain secret values, but responses contain only metadata.
+ *
+ * A shared token is a secret that many hosts send to authenticate, and a verifier is a program that checks it. An
+ * issuer is the part of an agent that creates database logins or API keys. The trust record is a file outside the hub's
+ * database that keeps revocations, so that restoring a backup cannot undo them.
+ */
 
 import { faults } from '@rollcall/core/internal/faults';
 import { oldValueStates } from '@rollcall/core/internal/old-values';
@@ -28,14 +35,14 @@ import { unconnectedCallers } from './unconnected-callers.ts';
 const versionRow = Type.Object({
   version: count(1),
   scheme: word(),
-  /** `next`: accepted, but not sent yet. */
+  /** `next` means that the version is accepted, but not sent yet. */
   state: Type.Union([
     Type.Literal('current'),
     Type.Literal('next'),
     Type.Literal('previous'),
-    /** Refused, but its value is kept, so that it can be enabled again. */
+    /** Rejected, but the hub keeps its value, so that it can be enabled again. */
     Type.Literal('disabled'),
-    /** Disabled, and accepted again until `verifyUntil`. */
+    /** A disabled version that is accepted again until `verifyUntil`. */
     Type.Literal('enabled'),
     Type.Literal('destroyed'),
   ]),
@@ -43,29 +50,38 @@ const versionRow = Type.Object({
   verifyUntil: nullable(time()),
   /** The trust record rejects this version, although its state says otherwise. */
   revoked: Type.Optional(Type.Boolean()),
-  /** A restore has lost why hosts left this disabled or enabled version, or a later one. */
+  /**
+   * For a disabled or enabled version: a restore has lost the reason why this version, or a later one, was replaced.
+   * The reason may have been a leak.
+   */
   mayHaveLeaked: Type.Optional(Type.Boolean()),
   /** When the value of a disabled version is destroyed. Absent if only an operator destroys it. */
   destroyAt: Type.Optional(time()),
 });
 
-/** A caller that sent a disabled version of a shared token. A host may have accepted it before it learned that. */
+/**
+ * A caller that sent a disabled version of a shared token. A host may still have accepted the request, if the host had
+ * not yet learned that the version was disabled.
+ */
 export const refusedCaller = Type.Object({
   version: count(1),
-  /** Who received it: a replica of the hub, a host, or a service. */
+  /** Who received the request: a replica of the hub, a host, or a service. */
   verifier: sentence(200),
   address: networkAddress(),
   userAgent: sentence(limits.userAgentCharacters),
-  /** Claimed by the caller, not verified. */
+  /** The host id that the caller claimed. It is not verified. */
   host: nullable(hostId()),
   count: count(1),
   since: time(),
   lastAt: time(),
-  /** A database refused the user of this version while the version was valid, or the hub keeps an earlier password of it. */
+  /**
+   * A database refused this version's user although the version was valid, or the hub keeps an earlier password of that
+   * user. The caller probably sent the password of an earlier version.
+   */
   isVersionValid: Type.Optional(Type.Boolean()),
-  /** The version cannot be enabled again, because it or a later one has leaked. */
+  /** The version cannot be enabled again, because it or a later version has leaked. */
   isLeaked: Type.Optional(Type.Boolean()),
-  /** With `isVersionValid`: a disabled version with the same user, which the caller may have. */
+  /** With `isVersionValid`: a disabled version with the same user, whose password the caller may be sending. */
   earlierVersion: Type.Optional(count(1)),
 });
 export type RefusedCallerRow = Static<typeof refusedCaller>;
@@ -74,23 +90,32 @@ export type RefusedCallerRow = Static<typeof refusedCaller>;
 export const unconfirmedRow = Type.Object({ secret: name(), version: count(1), hosts: Type.Array(hostId()) });
 export type UnconfirmedRow = Static<typeof unconfirmedRow>;
 
-/** A current version that the trust record ends, although no rotation replaces it. A restore has lost that rotation. */
+/**
+ * A current version that expires according to the trust record, although no rotation replaces it. This happens when a
+ * restore from backup has lost that rotation.
+ */
 export const endingRow = Type.Object({
   secret: name(),
   version: count(1),
-  /** `null`: the hub already rejects it. */
+  /** When the hub starts to reject the version; `null` if it already does. */
   until: nullable(time()),
   /** What the operator must do. */
   next: Type.Enum(['adopt', 'rotate', 'rotate_after_leak']),
 });
 export type EndingRow = Static<typeof endingRow>;
 
-/** Services, as HOST/NAME, whose inner token equals a version of the secret. Absent if there are none. */
+/**
+ * Services, as HOST/NAME, whose inner token equals a version of the secret. An inner token is a fixed token that a
+ * proxy sends to the service behind it. Absent if there are none.
+ */
 export const innerTokens = Type.Optional(
   Type.Array(Type.Object({ version: count(1), isRetired: Type.Boolean(), services: Type.Array(sentence(200)) })),
 );
 
-/** Old versions whose successor an operator has supplied, or whose revocation an operator has confirmed. Absent if there are none. */
+/**
+ * The revocation state of old versions whose successor an operator supplied, or whose revocation an operator confirmed.
+ * Absent if there are none.
+ */
 export const oldValues = Type.Optional(
   Type.Array(Type.Object({ version: count(1), state: Type.Enum(oldValueStates) })),
 );
@@ -98,14 +123,14 @@ export const oldValues = Type.Optional(
 export const secretRow = Type.Object({
   name: name(),
   versions: Type.Array(versionRow),
-  /** Shared tokens only. */
+  /** Shared tokens only: the hosts and callers to which the token is assigned. */
   usedBy: Type.Optional(Type.Array(participant())),
   /** The value is short enough to guess. */
   weak: Type.Optional(Type.Boolean()),
   ...declaration.properties,
   likelyUse,
   formatRisk,
-  /** Hosts get no new version until the use is declared again. */
+  /** The stored declaration is damaged. Hosts receive no new version until an operator declares the use again. */
   isDeclarationDamaged: Type.Optional(Type.Boolean()),
   /** Hosts that have newer tokens than the hub knows, as after a restore. Absent if there are none. */
   ahead: Type.Optional(Type.Array(hostId())),
@@ -116,33 +141,41 @@ export const secretRow = Type.Object({
   ending: Type.Optional(endingRow),
   oldValues,
   issuer: Type.Optional(issuerRow),
-  /** Programs use a second login while this enabled version has `login`. */
+  /**
+   * A temporary move: programs use a second login, while the original `login` has the password of this enabled version.
+   */
   detour: Type.Optional(
     Type.Object({
       version: count(1),
       login: sentence(),
-      /** The version works only when this rotation has ended, and then for this long. Its `verifyUntil` is the earliest end. */
+      /**
+       * The version works only after this rotation has finished, and then for `forMs`. Until then, its `verifyUntil` is
+       * the earliest time at which it can expire.
+       */
       waitsFor: Type.Optional(Type.Object({ rotation: word(), forMs: count(1) })),
     }),
   ),
-  /** Only after choosing an issuer: the id of the rotation that was waiting for its value. */
+  /** Only after choosing an issuer: the id of the canceled rotation, which was waiting for its new value. */
   canceled: Type.Optional(word()),
-  /** Absent if no agent keeps the secret in a store. */
+  /** The stores, such as secret managers, to which agents write the secret. Absent if there are none. */
   stores: Type.Optional(Type.Array(storeRow)),
-  /** Only in the response for one shared token. */
+  /** The services, stores and issuers that rely on the secret. Only in the response for a single shared token. */
   dependents: Type.Optional(Type.Array(dependentRow)),
-  /** Only in the list of secrets: the unhealthy dependents, the most urgent first. Equal ones share an entry. */
+  /** Only in the list of secrets: the unhealthy dependents, the most urgent first. Identical ones share an entry. */
   faults: Type.Optional(
     Type.Array(
       Type.Object({ fault: Type.Enum(faults), first: dependentRow, hosts: Type.Array(hostId()), count: count(1) }),
     ),
   ),
   innerTokens,
-  /** Absent if no host has reverted. */
+  /** Hosts that have gone back to an older version. Absent if there are none. */
   reverted: Type.Optional(Type.Array(revertedRow)),
-  /** Shared tokens only. Absent if no host may still accept a version that the hub rejects. */
+  /** Shared tokens only: hosts that may still accept a version that the hub rejects. Absent if there are none. */
   unconfirmed: Type.Optional(Type.Array(unconfirmedRow)),
-  /** While a version is enabled: token files whose programs may not have the current one. Absent if there are none. */
+  /**
+   * While an old version is enabled: the token files whose programs may not have loaded the current version. Absent if
+   * there are none.
+   */
   outdatedFiles: Type.Optional(
     Type.Array(
       Type.Object({
@@ -155,7 +188,7 @@ export const secretRow = Type.Object({
   ),
   /** Shared tokens only: the last accepted use by each caller that a service has reported, newest first. */
   recentCallers: Type.Optional(Type.Array(Type.Omit(refusedCaller, ['count', 'since', 'isLeaked']))),
-  /** Shared tokens only, newest first. */
+  /** Shared tokens only: the callers that sent a disabled version, newest first. */
   refusedCallers: Type.Optional(Type.Array(refusedCaller)),
 });
 export type SecretRow = Static<typeof secretRow>;
@@ -179,9 +212,11 @@ export const createSecretBody = Type.Object({
     ]),
   ),
   weak: Type.Optional(Type.Boolean()),
-  /** Replaces the imported secret of this name in the same transaction. No host may still have it. */
+  /**
+   * Replaces the imported secret of this name in the same transaction. Allowed only if no host still has that secret.
+   */
   replace: Type.Optional(Type.Boolean()),
-  /** The environment variable that had the value. `rollcall run` sets it by default. */
+  /** The environment variable from which the value was imported. `rollcall run` sets this variable by default. */
   variable: Type.Optional(Type.String({ kind: 'word', maxLength: 64, pattern: '^[A-Za-z_][A-Za-z0-9_]*$' })),
   usedBy: Type.Optional(Type.Array(participant(), { maxItems: limits.importedHosts })),
   ...declaration.properties,
@@ -190,7 +225,7 @@ export type CreateSecretBody = Static<typeof createSecretBody>;
 
 export const enableVersionBody = Type.Object({ version: count(1), forMs: count(1) });
 
-/** The fields of a host's `tokens.json`. */
+/** The request that makes a restored hub take over the tokens that hosts use: the fields of a host's `tokens.json`. */
 export const adoptTokensBody = Type.Object({
   send: count(1),
   accept: Type.Array(Type.Object({ version: count(1), token: secretIn(limits.importedTokenMaxCharacters) }), {
@@ -214,7 +249,7 @@ export const versionBody = Type.Object({ version: count(1) });
 
 export const deleteSecretAnswer = Type.Object({
   name: name(),
-  /** The host of the issuer, and the versions that the other system may still accept. */
+  /** The host of the issuer, and the versions that the database or API may still accept. */
   stillValid: Type.Optional(Type.Object({ issuer: hostId(), versions: Type.Array(count(1)) })),
 });
 
@@ -226,12 +261,18 @@ export type ParticipantsBody = Static<typeof participantsBody>;
 
 const { secret: _secret, ...copyFields } = tokenCopy.properties;
 
-/** Copies of a shared token on the hosts that have it. */
+/** The copies of a shared token that agents found in files and processes, on the hosts that have the token. */
 export const scanAnswer = Type.Object({
   secret: name(),
-  /** The version that stays in use after the running rotation, so that its copies do no harm; `null`: no rotation runs. */
+  /**
+   * The version that stays in use after the running rotation, so that its copies are harmless. `null` if no rotation is
+   * running.
+   */
   stayingVersion: nullable(count(1)),
-  /** False for a key, a fixed value, or what an issuer or vendor creates: the fleet's services do not check it in requests. */
+  /**
+   * False for secrets that the fleet's services do not check in requests: a key, a fixed value, or a credential that an
+   * issuer or vendor creates.
+   */
   isToken: Type.Optional(Type.Boolean()),
   hosts: Type.Array(
     Type.Object({
@@ -243,18 +284,23 @@ export const scanAnswer = Type.Object({
       searchedAt: nullable(time()),
       copies: Type.Array(Type.Object({ ...copyFields, dismissed: nullable(sentence(200)) })),
       hashes: Type.Optional(Type.Array(Type.Object({ ...copyFields, dismissed: nullable(sentence(200)) }))),
-      /** Daemons that may read a managed file, if they only cause a warning. Otherwise they are in `copies`. */
+      /**
+       * Daemons that may read a managed file (a user's file in which the agent replaces the secret), if such daemons
+       * only cause a warning. Otherwise they are listed in `copies`.
+       */
       suspects: Type.Optional(Type.Array(Type.Object({ ...copyFields, dismissed: nullable(sentence(200)) }))),
       more: count(),
       unread: count(),
       skipped: Type.Array(Type.Object({ ...skippedPlace.properties, dismissed: nullable(sentence(200)) })),
-      /** The search finished in time, and left no gap and no unreadable path that is not dismissed. */
+      /** The search finished in time and left no gaps, and an operator has dismissed every unreadable path. */
       isComplete: Type.Boolean(),
       isTimedOut: Type.Optional(Type.Boolean()),
-      /** Both are absent if the host has not searched yet, or its agent is too old to say. */
+      /**
+       * `covered` and `gaps` are absent if the host has not searched yet, or if its agent is too old to report them.
+       */
       covered: Type.Optional(scanCovered),
       gaps: Type.Optional(coverageGaps),
-      /** Leaked versions with a fingerprint, for which the last search of this host did not look. Absent if there are none. */
+      /** Leaked versions that have a fingerprint, but that this host's last search did not cover. Absent if none. */
       unsearchedLeaks: Type.Optional(Type.Array(count(1))),
     }),
   ),
@@ -269,7 +315,7 @@ export const scanAnswer = Type.Object({
 });
 export type ScanAnswer = Static<typeof scanAnswer>;
 
-/** `place`: the path of a file, or the id of a process. */
+/** The request to dismiss a copy as unused. `place` is the path of a file, or the id of a process. */
 export const dismissBody = Type.Object({
   host: hostId(),
   place: sentence(limits.placeCharacters),
@@ -279,7 +325,7 @@ export type DismissBody = Static<typeof dismissBody>;
 
 /** Lets a client recognize copies of a token without learning the token. */
 export const tokenDigestsAnswer = Type.Object({
-  /** Different in every response. */
+  /** The HMAC key, which is different in every response. */
   key: instance(),
   /** The HMAC-SHA256 and length of each encoding of a version. */
   words: Type.Array(
@@ -287,7 +333,7 @@ export const tokenDigestsAnswer = Type.Object({
       version: count(1),
       bytes: count(1),
       digest: digest(),
-      /** Eight bits of a rolling hash, which spare the client most HMACs. */
+      /** Eight bits of a rolling hash, which let the client skip most HMAC computations. */
       checksum: Type.Optional(count()),
     }),
   ),
@@ -299,7 +345,7 @@ export type TokenDigestsAnswer = Static<typeof tokenDigestsAnswer>;
 /** A program without an agent that checks a shared token. */
 export const verifierRow = Type.Object({
   name: name(),
-  /** Must have no side effects and require a valid token. */
+  /** The URL that the hub probes. It must have no side effects, and must require a valid token. */
   url: networkAddress(),
   /** The header that carries the token. */
   header: word(),
