@@ -1,4 +1,7 @@
-// Mutual TLS with the certificate that the Rollcall agent keeps current. Only peers with an allowed SPIFFE id connect.
+// Mutual TLS with a certificate that the agent (the Rollcall daemon on this host) writes to a directory and renews.
+//
+// The agent's configuration calls that directory a token file. Only peers with an allowed SPIFFE ID can connect. You
+// specify an ID by its path, such as /service/control-plane, and the peer must be in this host's trust domain.
 //
 // Copy this file into your service, as rollcall/identity.go. It needs Go 1.19 and no other files or modules.
 //
@@ -13,8 +16,9 @@
 //	transport := &http.Transport{TLSClientConfig: identity.ClientConfig("/host/web-7/listener")}
 //	client := http.Client{Transport: identity.CheckServers(transport)}
 //
-// Every new connection uses the current files, so renewals and authority rotations need no reload.
-// Each handshake checks the agent's list of revoked certificates, and EnforceExpiry and CheckServers do so for each request.
+// Every new connection uses the current files, so neither a renewal nor a rotation of the CA requires a reload.
+// Each handshake checks the agent's list of revoked certificates. EnforceExpiry and CheckServers also check the list
+// for each request.
 
 package rollcall
 
@@ -33,11 +37,12 @@ import (
 	"time"
 )
 
-// Identity has the certificate, key and trust bundle of one token file. Goroutines can share it.
+// Identity provides TLS configurations from the certificate, key and trust bundle in one directory. It is safe for
+// concurrent use by multiple goroutines.
 type Identity struct {
 	path string
 
-	mutex   sync.Mutex // for the fields below
+	mutex   sync.Mutex // guards the fields below
 	files   *identityFiles
 	canRead bool
 }
@@ -50,8 +55,9 @@ type identityFiles struct {
 	revoked     map[string]bool
 }
 
-// servers has the identities that accept clients, by path, because a request does not tell EnforceExpiry its identity.
-// Serials are random, so the list of one fleet never matches a certificate of another.
+// servers contains every Identity that has been used for a server, by directory. EnforceExpiry checks the revocation
+// lists of all of them, because a request does not reveal which Identity accepted it. This is safe because serial
+// numbers are random, so the list of one fleet never matches a certificate of another.
 var servers sync.Map
 
 func isRevokedClient(leaf *x509.Certificate) (isRevoked bool) {
@@ -62,12 +68,14 @@ func isRevokedClient(leaf *x509.Certificate) (isRevoked bool) {
 	return isRevoked
 }
 
-// IsRevoked checks the agent's current list. Call it to end a stream that is already open.
+// IsRevoked reports whether the certificate is on the agent's current list of revoked certificates. Use it to decide
+// whether to close a stream that is already open.
 func (i *Identity) IsRevoked(leaf *x509.Certificate) bool {
 	return i.current().revoked[leaf.SerialNumber.Text(16)]
 }
 
-// OpenIdentity fails if the directory has no certificate. The directory is the path of a token file with an identity.
+// OpenIdentity loads the certificate, key and trust bundle from the given directory, which is the path of a token file
+// with an identity in the agent's configuration. It returns an error if the files are missing or invalid.
 func OpenIdentity(directory string) (*Identity, error) {
 	i := &Identity{path: directory, canRead: true}
 	if err := i.read(); err != nil {
@@ -76,20 +84,23 @@ func OpenIdentity(directory string) (*Identity, error) {
 	return i, nil
 }
 
-// ServerConfig accepts only clients with one of the allowed ids, which are paths in this host's trust domain.
+// ServerConfig returns a TLS 1.3 server configuration that accepts only clients with one of the allowed IDs. Each ID is
+// the path of a SPIFFE ID in this host's trust domain.
 func (i *Identity) ServerConfig(allowed ...string) *tls.Config {
 	return i.ServerConfigFunc(oneOf(allowed))
 }
 
-// ServerConfigFunc accepts only clients of this host's trust domain whose id, as a path, passes isAllowed.
+// ServerConfigFunc is like ServerConfig, but accepts a client of this host's trust domain if isAllowed returns true for
+// the path of its SPIFFE ID.
+//
 // To accept every host, pass regexp.MustCompile(`^/host/[^/]+/caller$`).MatchString.
-// A handler finds the client's id in request.TLS.PeerCertificates[0].URIs[0].Path.
+// A handler finds the client's ID in request.TLS.PeerCertificates[0].URIs[0].Path.
 func (i *Identity) ServerConfigFunc(isAllowed func(id string) bool) *tls.Config {
 	servers.Store(i.path, i)
 	return &tls.Config{
 		MinVersion:             tls.VersionTLS13,
 		SessionTicketsDisabled: true,
-		// VerifyConnection checks the chain, because ClientCAs cannot follow a changing bundle.
+		// VerifyConnection verifies the chain, because ClientCAs is fixed and the trust bundle can change.
 		ClientAuth:       tls.RequireAnyClientCert,
 		VerifyConnection: i.verifier(x509.ExtKeyUsageClientAuth, isAllowed),
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
@@ -98,8 +109,11 @@ func (i *Identity) ServerConfigFunc(isAllowed func(id string) bool) *tls.Config 
 	}
 }
 
-// EnforceExpiry refuses requests on a connection whose client certificate has expired or was revoked since the handshake.
-// In the last quarter of the certificate's lifetime it asks the client to reconnect: a healthy one has renewed by then.
+// EnforceExpiry returns a handler that answers 403 if the client sent no certificate, or if its certificate has expired
+// or been revoked since the handshake. It passes all other requests to next.
+//
+// In the last quarter of the certificate's lifetime, it sets Connection: close so that the client reconnects. A healthy
+// client has renewed its certificate by then.
 func EnforceExpiry(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(response http.ResponseWriter, request *http.Request) {
 		if request.TLS == nil || len(request.TLS.PeerCertificates) == 0 {
@@ -124,11 +138,11 @@ func EnforceExpiry(next http.Handler) http.Handler {
 	})
 }
 
-// ClientConfig accepts only servers with one of the allowed ids.
+// ClientConfig returns a TLS 1.3 client configuration that accepts only servers with one of the allowed IDs.
 func (i *Identity) ClientConfig(allowed ...string) *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13,
-		// The default check needs a DNS name. VerifyConnection checks the chain and the SPIFFE id instead.
+		// The default verification requires a DNS name. VerifyConnection verifies the chain and the SPIFFE ID instead.
 		InsecureSkipVerify: true,
 		VerifyConnection:   i.verifier(x509.ExtKeyUsageServerAuth, oneOf(allowed)),
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
@@ -137,7 +151,9 @@ func (i *Identity) ClientConfig(allowed ...string) *tls.Config {
 	}
 }
 
-// CheckServers closes a kept connection, before a request is sent on it, if the server's certificate is revoked.
+// CheckServers returns a transport that checks the server's certificate before each request. If the certificate is
+// revoked, it closes the connection before the request is sent. This covers keep-alive connections, which do not repeat
+// the handshake.
 func (i *Identity) CheckServers(next http.RoundTripper) http.RoundTripper {
 	return checkedTransport{i, next}
 }
@@ -167,6 +183,8 @@ func oneOf(allowed []string) func(string) bool {
 	}
 }
 
+// verifier returns a VerifyConnection callback. The callback requires that the peer's certificate chains to the current
+// trust bundle, is not revoked, and contains exactly one URI, which is an allowed ID in this host's trust domain.
 func (i *Identity) verifier(usage x509.ExtKeyUsage, isAllowed func(string) bool) func(tls.ConnectionState) error {
 	return func(state tls.ConnectionState) error {
 		if len(state.PeerCertificates) == 0 {
@@ -193,7 +211,8 @@ func (i *Identity) verifier(usage x509.ExtKeyUsage, isAllowed func(string) bool)
 	}
 }
 
-// current returns the last files if the new ones cannot be read.
+// current returns the loaded files, and reloads them first if the directory has changed. If the new files cannot be
+// read, the previous certificate stays in use, and the error is logged once until a read succeeds.
 func (i *Identity) current() *identityFiles {
 	i.mutex.Lock()
 	defer i.mutex.Unlock()
@@ -205,9 +224,11 @@ func (i *Identity) current() *identityFiles {
 	return i.files
 }
 
-// read resolves the link first, so that the files belong together.
+// read loads the files, unless the directory is unchanged since the last read.
+// The symbolic link is resolved first, so that all files come from the same update.
 func (i *Identity) read() error {
-	// The agent links a new directory. In a container, the directory may be a mount whose files are replaced.
+	// The agent updates the files by pointing a symbolic link at a new directory, which changes the inode. In a
+	// container, the directory may instead be a mount whose files are replaced, which changes its timestamp.
 	found, err := os.Stat(i.path)
 	if err != nil || i.files != nil && os.SameFile(found, i.files.directory) && found.ModTime().Equal(i.files.directory.ModTime()) {
 		return err
@@ -216,7 +237,7 @@ func (i *Identity) read() error {
 	if err != nil {
 		return err
 	}
-	// An older agent writes no list.
+	// An older agent does not write the list of revoked certificates.
 	serials, err := os.ReadFile(filepath.Join(directory, "revoked"))
 	if err != nil && !os.IsNotExist(err) {
 		return err

@@ -1,5 +1,9 @@
-// Package rollcall checks the shared token of requests, and reports to the Rollcall agent on this host who uses which
-// version of it.
+// Package rollcall authenticates requests that carry a shared token, and reports to the Rollcall agent which callers
+// use which version of the token.
+//
+// A shared token is a secret that many hosts send to authenticate, and its successive values are numbered versions. The
+// agent is the Rollcall daemon on this host. It writes the accepted versions to tokens.json in a directory that its
+// configuration calls a token file. The usage reports tell Rollcall which callers still send an old version.
 //
 // Copy this file into your service, as rollcall/rollcall.go. It needs Go 1.19 and no other modules.
 //
@@ -7,8 +11,9 @@
 //	…
 //	http.ListenAndServe(":8080", tokens.Middleware(handler))
 //
-// The agent replaces the tokens during a rotation. This package reads them again by itself, within a second. A response
-// or WebSocket that stays open counts as a use every second, and is closed when its version is no longer accepted.
+// The agent replaces the tokens during a rotation, and this package picks up the change within a second, without a
+// reload. A stream, which is a response or WebSocket that stays open, is reported as a use every second. It is closed
+// when the version that its caller sent is no longer accepted.
 package rollcall
 
 import (
@@ -41,52 +46,57 @@ const (
 	refusal     = `{"error":"node token invalid"}`
 	readEvery   = 200 * time.Millisecond
 	reportEvery = time.Second
-	// The largest report that the agent accepts.
+	// The maximum number of entries that the agent accepts in one usage report.
 	usesPerReport = 500
-	// Bounds the memory for unreported callers while the agent is down. Further callers are counted without a name.
+	// The limit on unreported entries, which bounds memory while the agent is down. Beyond it, requests from new
+	// callers are counted by version only, without their address and user agent.
 	maxWaitingUses = 10000
 	userAgentBytes = 128
-	// The longest token that the hub accepts.
+	// The length of the longest token that the hub (the Rollcall server) accepts. Accepted tokens are padded to it.
 	tokenBytes = 4096
 )
 
-// Rollcall has the tokens of one token file. Goroutines can share it.
+// Rollcall checks requests against the tokens of one token file, and reports their use. It is safe for concurrent use
+// by multiple goroutines.
 type Rollcall struct {
 	path string
 
-	mutex   sync.Mutex // for the fields below
+	mutex   sync.Mutex // guards the fields below
 	tokens  *tokens
 	readAt  time.Time
 	canRead bool
-	// Not yet reported: how often each caller used each version.
+	// The requests that are not yet reported, by version and caller.
 	uses        map[use]tally
 	isReporting bool
-	// Open streams. Every request is one, and a slice changes faster than a map.
+	// The open streams. Every request in progress is registered here, so this is a slice, which is faster to update
+	// than a map.
 	streams    []*stream
 	isSweeping bool
 }
 
 // Caller describes the sender of a request.
 type Caller struct {
-	// Address of the connection, without the port.
+	// The remote IP address of the connection, without the port.
 	Address string
-	// The header X-Forwarded-For. It counts only if the connection comes from a trusted proxy.
+	// The X-Forwarded-For header. It is used only if the connection comes from a trusted proxy.
 	ForwardedFor string
 	UserAgent    string
 }
 
+// tokens is the parsed content of tokens.json.
 type tokens struct {
 	text     []byte
 	toSend   string
 	accepted []acceptedToken
-	// Disabled versions by the SHA-256 of their token. Their callers are refused, and reported to the agent.
+	// Maps the SHA-256 digest of each disabled token to its version. A request with such a token is rejected, but is
+	// still reported to the agent.
 	disabled map[[sha256.Size]byte]int
 	header   string
 	// If set, the token is the Basic password of this user.
 	basicUser *string
 	// If set, the token is in this query parameter, and not in a header.
 	queryParameter string
-	// The agent's socket. Without it, nothing is reported.
+	// The path of the agent's Unix socket, which receives the usage reports. Without it, nothing is reported.
 	socket         string
 	trustedProxies []netip.Prefix
 }
@@ -97,33 +107,37 @@ type acceptedToken struct {
 	padded  []byte
 }
 
-// tally has the number of requests, and the times of the first and the last one since clockStart.
+// tally is a count of requests, with the times of the first and the last request, measured from clockStart.
 type tally struct {
 	count       int
 	first, last time.Duration
 }
 
-// Uses have times on a monotonic clock, so that a late report does not change their order.
+// Uses are timed on a monotonic clock, so that a delayed report does not change their order. clockID identifies this
+// process's clock to the agent.
 var (
 	clockStart = time.Now()
 	clockID    = fmt.Sprintf("%x-%x", os.Getpid(), clockStart.UnixNano())
 )
 
+// use identifies one entry of a usage report: a version of the token, and the caller that sent it.
 type use struct {
 	version   int
 	source    netip.Addr
 	userAgent string
 }
 
+// stream is an open request or connection that must be closed when its version is no longer accepted.
 type stream struct {
 	version int
 	caller  Caller
 	ender   interface{ end() }
-	// Set if the stream lasts until this socket is closed.
+	// Set for a hijacked connection. The stream then counts as open until this socket is closed.
 	socket syscall.RawConn
-	// Its place in Rollcall.streams while it is open.
+	// The position of the stream in Rollcall.streams while it is open.
 	index int
-	// Whether it was open at the previous sweep. Until then, it may be an ordinary request.
+	// Whether the stream was already open at the previous sweep. Sweeps skip it until then, because it may be an
+	// ordinary short request.
 	isLasting bool
 }
 
@@ -133,8 +147,8 @@ func (f endFunc) end() { f() }
 
 var errEnded = errors.New("rollcall: the token of this request is no longer accepted")
 
-// Open reads the tokens, and fails if the file is missing or invalid. The directory is the path of the token file in
-// the agent's configuration.
+// Open reads tokens.json in the given directory, which is the path of the token file in the agent's configuration. It
+// returns an error if the file is missing or invalid.
 func Open(directory string) (*Rollcall, error) {
 	r := &Rollcall{path: filepath.Join(directory, "tokens.json"), canRead: true, uses: map[use]tally{}}
 	if err := r.read(); err != nil {
@@ -145,8 +159,10 @@ func Open(directory string) (*Rollcall, error) {
 
 type versionKey struct{}
 
-// Middleware answers 401 unless the request has an accepted token. When that token is no longer accepted, the context of
-// the request is canceled, reads and writes fail, and a hijacked connection is closed.
+// Middleware returns a handler that passes requests with an accepted token to next, and answers all others with 401.
+//
+// If the token stops being accepted while a request is in progress, the request's context is canceled, reads from its
+// body and writes to its response fail, and a hijacked connection is closed.
 func (r *Rollcall) Middleware(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(response http.ResponseWriter, request *http.Request) {
 		tokens := r.current()
@@ -159,7 +175,7 @@ func (r *Rollcall) Middleware(next http.Handler) http.Handler {
 		version, ok := r.check(tokens, tokens.credentialOf(request), caller)
 		if !ok {
 			if tokens.basicUser != nil {
-				// Some clients send their password only after this challenge.
+				// Some clients send their Basic password only after they receive this challenge.
 				response.Header().Set("WWW-Authenticate", `Basic realm="service"`)
 			}
 			response.Header().Set("Content-Type", "application/json")
@@ -179,7 +195,7 @@ func (r *Rollcall) Middleware(next http.Handler) http.Handler {
 		}
 		next.ServeHTTP(guarded, request)
 		if guarded.isEnded.Load() {
-			// The server closes the stream, so that a partial response does not look complete.
+			// This makes the server abort the response, so that the client does not take a partial response as complete.
 			panic(http.ErrAbortHandler)
 		}
 	})
@@ -191,8 +207,11 @@ func Version(request *http.Request) int {
 	return version
 }
 
-// Check returns the version of an accepted token. It is for servers that cannot use Middleware. The value is that of
-// the header with the token, or the decoded value of the query parameter.
+// Check returns the version of the token in value and true if the token is accepted. Otherwise it returns 0 and false.
+// It is for servers that cannot use Middleware. Pass the whole value of the header that carries the token, or the
+// decoded value of the query parameter.
+//
+// Accepted and disabled tokens are reported to the agent as a use. Unknown tokens are not reported.
 func (r *Rollcall) Check(value string, caller Caller) (version int, ok bool) {
 	return r.check(r.current(), value, caller)
 }
@@ -211,7 +230,9 @@ func (r *Rollcall) check(tokens *tokens, value string, caller Caller) (version i
 	return version, true
 }
 
-// credentialOf never picks one of two values, because a proxy might have checked the other.
+// credentialOf returns the value of the header or query parameter that carries the token. It never picks one of several
+// values, because a proxy might have checked a different one: repeated headers are joined with commas, and a repeated
+// parameter yields an empty string.
 func (t *tokens) credentialOf(request *http.Request) string {
 	if t.queryParameter == "" {
 		return strings.Join(request.Header[t.header], ",")
@@ -222,10 +243,11 @@ func (t *tokens) credentialOf(request *http.Request) string {
 	return ""
 }
 
-// tokenIn returns an empty string if the value has another scheme or user.
+// tokenIn extracts the token from the value of the header or query parameter. It returns an empty string if an
+// Authorization header has the wrong scheme or the wrong Basic user.
 func (t *tokens) tokenIn(value string) string {
 	if t.queryParameter != "" {
-		// A token has no spaces, so each was a + that the caller did not escape.
+		// Tokens contain no spaces, so each space is a + that the caller did not escape and URL decoding replaced.
 		return strings.ReplaceAll(value, " ", "+")
 	}
 	if t.header != "Authorization" {
@@ -262,8 +284,11 @@ func (t *tokens) accepts(version int) bool {
 	return false
 }
 
-// find returns the version of a token, or 0 for an unknown token. It compares every byte that the caller sent with every
-// accepted token. Those are padded, so the duration reveals neither their length nor which one matched.
+// find returns the version of a token and whether that version is accepted, as opposed to disabled. It returns 0 for an
+// unknown token.
+//
+// Every byte that the caller sent is compared with every accepted token. The accepted tokens are padded to a fixed
+// length, so the time taken reveals neither their length nor which one matched.
 func (t *tokens) find(token []byte) (version int, isAccepted bool) {
 	for _, accepted := range t.accepted {
 		if len(token) > len(accepted.padded) {
@@ -279,13 +304,14 @@ func (t *tokens) find(token []byte) (version int, isAccepted bool) {
 	return version, true
 }
 
-// TokenToSend returns the token for requests to others. Call it for each request, because a rotation changes the token.
-// It returns an empty string if this host no longer has the token.
+// TokenToSend returns the token to send in outgoing requests. Call it for each request, because a rotation changes the
+// token. It returns an empty string if the agent has withdrawn the token from this host.
 func (r *Rollcall) TokenToSend() string {
 	return r.current().toSend
 }
 
-// current reads the file at most five times a second. If that fails, the last tokens remain valid.
+// current returns the current tokens, and rereads the file if the last read was at least 200 ms ago. If the file is
+// unreadable or invalid, the previous tokens remain valid, and the error is logged once until a read succeeds.
 func (r *Rollcall) current() *tokens {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
@@ -307,7 +333,7 @@ func (r *Rollcall) read() error {
 	}
 	parsed, err := parse(text)
 	if err != nil {
-		// The original error could contain a part of a token.
+		// The original error is dropped, because its message could contain part of a token.
 		return fmt.Errorf("%s has no valid tokens", r.path)
 	}
 	r.tokens = parsed
@@ -325,7 +351,7 @@ func parse(text []byte) (*tokens, error) {
 			Version int
 			Sha256  string
 		}
-		Withdrawn      bool // This host no longer has the token, so no token is accepted.
+		Withdrawn      bool // The agent has withdrawn the token from this host, so no token is accepted.
 		Header         string
 		BasicUser      *string
 		QueryParameter string
@@ -373,8 +399,9 @@ func parse(text []byte) (*tokens, error) {
 	return parsed, nil
 }
 
-// source returns the address of the caller. Every proxy appends the address of its client. So the caller is the last
-// address that is not a trusted proxy.
+// source returns the IP address of the caller. Each proxy appends its client's address to X-Forwarded-For, so the
+// search starts at the connection's address and moves backward through that header. It stops at the first address that
+// is not a trusted proxy, or before an entry that is not a valid address.
 func source(caller Caller, trustedProxies []netip.Prefix) netip.Addr {
 	address, err := netip.ParseAddr(caller.Address)
 	if err != nil {
@@ -395,7 +422,8 @@ func source(caller Caller, trustedProxies []netip.Prefix) netip.Addr {
 	return address
 }
 
-// parseForwarded also accepts the forms with a port that some proxies use: 192.0.2.7:40112 and [2001:db8::7]:40112.
+// parseForwarded parses one entry of X-Forwarded-For. It also accepts the forms with a port that some proxies use:
+// 192.0.2.7:40112 and [2001:db8::7]:40112.
 func parseForwarded(entry string) (netip.Addr, error) {
 	if withPort, err := netip.ParseAddrPort(entry); err == nil {
 		return withPort.Addr(), nil
@@ -412,6 +440,7 @@ func isWithin(address netip.Addr, networks []netip.Prefix) bool {
 	return false
 }
 
+// count records one request for the next report, and starts the reporting goroutine if it is not running.
 func (r *Rollcall) count(one use) {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
@@ -423,6 +452,7 @@ func (r *Rollcall) count(one use) {
 	}
 }
 
+// add merges a tally into the unreported uses. The caller must hold the mutex.
 func (r *Rollcall) add(one use, more tally) {
 	if len(r.uses) >= maxWaitingUses && r.uses[one].count == 0 {
 		one = use{version: one.version}
@@ -438,7 +468,8 @@ func (r *Rollcall) add(one use, more tally) {
 	r.uses[one] = sum
 }
 
-// report runs until everything is reported. The first use is sent at once, those that follow once a second.
+// report sends usage reports to the agent until no unreported uses remain. The first report is sent immediately, and
+// later ones once a second, or without a pause after a full report. A report that fails is retried.
 func (r *Rollcall) report() {
 	for {
 		uses, socket := r.takeUses()
@@ -459,6 +490,7 @@ func (r *Rollcall) report() {
 	}
 }
 
+// takeUses removes and returns the entries for one report. If there are none, it marks reporting as stopped.
 func (r *Rollcall) takeUses() (uses map[use]tally, socket string) {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
@@ -474,7 +506,8 @@ func (r *Rollcall) takeUses() (uses map[use]tally, socket string) {
 	return uses, r.tokens.socket
 }
 
-// post returns whether the agent has answered. If not, the uses must be sent again.
+// post sends one usage report to the agent. It returns true if the agent accepted the report, or rejected it
+// permanently with a 4xx status other than 429. It returns false if the uses must be sent again.
 func post(socket string, uses map[use]tally) bool {
 	list := []map[string]any{}
 	for one, sum := range uses {
@@ -498,7 +531,7 @@ func post(socket string, uses map[use]tally) bool {
 	}
 	response.Body.Close()
 	status := response.StatusCode
-	// The agent would refuse the same report again, and all later uses would wait behind it.
+	// A rejected report is dropped. The agent would reject it again, and all later reports would wait behind it.
 	isRefused := status >= 400 && status < 500 && status != http.StatusTooManyRequests
 	if isRefused {
 		log.Printf("rollcall: the agent refused a report of usage with status %d", status)
@@ -506,8 +539,9 @@ func post(socket string, uses map[use]tally) bool {
 	return status < 300 || isRefused
 }
 
-// Watch is for a stream that Check has accepted, as in gRPC. It reports the stream as a use, and calls end in a new
-// goroutine when the version is no longer accepted. Call done when the stream has ended.
+// Watch tracks a long-lived stream, such as a gRPC stream, whose token Check has accepted. While the stream is open, it
+// is reported as a use every second. When its version is no longer accepted, end is called in a new goroutine, and must
+// close the stream. Call the returned function when the stream has finished.
 func (r *Rollcall) Watch(version int, caller Caller, end func()) (done func()) {
 	one := &stream{version: version, caller: caller, ender: endFunc(end)}
 	r.watch(one)
@@ -524,7 +558,7 @@ func (r *Rollcall) watch(one *stream) {
 	}
 }
 
-// forget does nothing if the stream is no longer watched.
+// forget stops tracking a stream. It does nothing if the stream is no longer tracked.
 func (r *Rollcall) forget(one *stream) {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
@@ -538,7 +572,8 @@ func (r *Rollcall) forget(one *stream) {
 	r.streams = r.streams[:last]
 }
 
-// sweep runs until no stream is open.
+// sweep checks the open streams once a second, and returns when none is left. It counts each long-lived stream as a
+// use, and closes the streams whose version is no longer accepted.
 func (r *Rollcall) sweep() {
 	for {
 		time.Sleep(reportEvery)
@@ -561,7 +596,7 @@ func (r *Rollcall) sweep() {
 	}
 }
 
-// endSafely keeps a panic in the application's callback from ending the service.
+// endSafely calls end and logs any panic, so that the application's callback cannot crash the service.
 func endSafely(end func()) {
 	defer func() {
 		if cause := recover(); cause != nil {
@@ -571,6 +606,8 @@ func endSafely(end func()) {
 	end()
 }
 
+// lastingStreams returns the streams that were already open at the previous sweep, and whether any stream is open. It
+// marks all open streams for the next sweep.
 func (r *Rollcall) lastingStreams() (lasting []*stream, hasAny bool) {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
@@ -584,8 +621,9 @@ func (r *Rollcall) lastingStreams() (lasting []*stream, hasAny bool) {
 	return lasting, r.isSweeping
 }
 
-// requestContext calls context.WithCancel only on demand, because that costs more than the check of the token.
-// The server cancels the parent after the handler returns, which releases it.
+// requestContext is a request's context that also carries the token's version and can be canceled. It calls
+// context.WithCancel only on first use, because that call costs more than checking the token. The server cancels the
+// parent context after the handler returns, which releases the derived context.
 type requestContext struct {
 	context.Context
 	version    int
@@ -610,12 +648,13 @@ func (c *requestContext) Value(key any) any {
 	return c.start().Value(key)
 }
 
-// guardedResponse has the optional methods of the server's own responses, which handlers find with type assertions.
+// guardedResponse is a ResponseWriter whose writes fail once the request's token is no longer accepted. It implements
+// the optional interfaces of net/http's own writers, because handlers look for them with type assertions.
 type guardedResponse struct {
 	http.ResponseWriter
 	owner   *Rollcall
 	isEnded atomic.Bool
-	// These are not pointers, so that a request needs only one allocation.
+	// These fields are values and not pointers, so that a request needs only one allocation.
 	stream  stream
 	context requestContext
 	request http.Request
@@ -641,7 +680,8 @@ func (g *guardedResponse) WriteString(text string) (int, error) {
 	return io.WriteString(g.ResponseWriter, text)
 }
 
-// ReadFrom does not use sendfile, which could not be stopped.
+// ReadFrom copies through Write. It avoids sendfile, which could not be interrupted when the token is no longer
+// accepted.
 func (g *guardedResponse) ReadFrom(reader io.Reader) (int64, error) {
 	return io.Copy(struct{ io.Writer }{g}, reader)
 }
@@ -679,7 +719,8 @@ func (g *guardedResponse) Push(target string, options *http.PushOptions) error {
 	return http.ErrNotSupported
 }
 
-// Hijack watches the connection instead of the request, because a WebSocket can outlive its handler.
+// Hijack hands the connection to the handler. From then on the connection is tracked instead of the request, because a
+// WebSocket can outlive its handler.
 func (g *guardedResponse) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	hijacker, ok := responseAs[http.Hijacker](g.ResponseWriter)
 	if !ok {
@@ -702,7 +743,8 @@ func (g *guardedResponse) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	return connection, buffer, nil
 }
 
-// responseAs looks through the wrappers of other middleware, as http.ResponseController does.
+// responseAs returns the response as a T, and whether it implements T. It unwraps the writers of other middleware, as
+// http.ResponseController does.
 func responseAs[T any](response http.ResponseWriter) (T, bool) {
 	found, ok := response.(T)
 	if wrapper, canUnwrap := response.(interface{ Unwrap() http.ResponseWriter }); !ok && canUnwrap {
@@ -711,7 +753,7 @@ func responseAs[T any](response http.ResponseWriter) (T, bool) {
 	return found, ok
 }
 
-// socketOf returns nil if the listener hides its sockets.
+// socketOf returns the socket underneath a connection, or nil if the connection's type does not expose it.
 func socketOf(connection net.Conn) (socket syscall.RawConn) {
 	if secured, ok := connection.(*tls.Conn); ok {
 		connection = secured.NetConn()
@@ -722,6 +764,7 @@ func socketOf(connection net.Conn) (socket syscall.RawConn) {
 	return socket
 }
 
+// watchedConnection calls done when it is closed. It wraps a hijacked connection whose socket is not accessible.
 type watchedConnection struct {
 	net.Conn
 	done func()
@@ -732,6 +775,7 @@ func (w *watchedConnection) Close() error {
 	return w.Conn.Close()
 }
 
+// guardedBody is a request body whose reads fail once the request's token is no longer accepted.
 type guardedBody struct {
 	io.ReadCloser
 	isEnded *atomic.Bool
@@ -739,7 +783,7 @@ type guardedBody struct {
 
 func (g guardedBody) Read(data []byte) (int, error) {
 	count, err := g.ReadCloser.Read(data)
-	// Checked after the read, which can block until long after the end.
+	// Check after the read, because the token can stop being accepted while the read is blocked.
 	if g.isEnded.Load() {
 		return 0, errEnded
 	}

@@ -1,4 +1,7 @@
-// Mutual TLS with the certificate that the Rollcall agent keeps current. Only peers with an allowed SPIFFE id connect.
+// Mutual TLS with a certificate that the agent (the Rollcall daemon on this host) writes to a directory and renews.
+//
+// The agent's configuration calls that directory a token file. Only peers with an allowed SPIFFE ID can connect. You
+// specify an ID by its path, such as /service/control-plane, and the peer must be in this host's trust domain.
 //
 // Copy this file into your service. It needs Java 17 and no libraries.
 //
@@ -7,8 +10,9 @@
 //   httpsServer.createContext("/", app).getFilters().add(RollcallIdentity.enforceExpiry());
 //   var client = HttpClient.newBuilder().sslContext(identity.context("/host/web-7/listener"::equals)).build();
 //
-// Every new connection uses the current files, so renewals and authority rotations need no reload.
-// Each handshake checks the agent's list of revoked certificates. Clients and `enforceExpiry` check it for each request.
+// Every new connection uses the current files, so neither a renewal nor a rotation of the CA requires a reload.
+// Each handshake checks the agent's list of revoked certificates. Clients and `enforceExpiry` also check the list for
+// each request.
 
 package rollcall;
 
@@ -38,6 +42,7 @@ import java.util.function.BiFunction;
 import java.util.function.Predicate;
 import javax.net.ssl.*;
 
+/** Provides TLS contexts for clients and servers from the key store and trust store in one directory. */
 public final class RollcallIdentity {
   private record Loaded(Object version, String trustDomain, KeyManager[] keys, X509TrustManager roots, Set<String> revoked) {}
 
@@ -45,14 +50,17 @@ public final class RollcallIdentity {
   private static final String[] PROTOCOLS = {"TLSv1.3"};
   private static final Integer URI_NAME = 6;
   private static final String REVOKED = "rollcall: the peer's certificate is revoked";
-  /** The name under which a session has the identity that verified its peer. */
+  /** The key under which an SSLSession stores the RollcallIdentity that verified its peer. */
   private static final String VERIFIER = "rollcall.identity";
 
   private final Path path;
   private Loaded loaded;
   private boolean canRead = true;
 
-  /** The directory is the path of a token file with an identity. Throws if it has no certificate. */
+  /**
+   * Loads the key store and trust store from the directory, which is the path of a token file with an identity in the
+   * agent's configuration. Throws if the files are missing or invalid.
+   */
   public RollcallIdentity(Path directory) throws IOException, GeneralSecurityException {
     if (!Files.exists(directory)) throw new NoSuchFileException(directory.toString(), null, "no such file");
     path = directory;
@@ -60,14 +68,17 @@ public final class RollcallIdentity {
   }
 
   /**
-   * For clients and servers that use an SSLEngine, such as HttpClient. `allowed` gets the path of the peer's id.
-   * A server must also be set to require a client certificate, as `configurator` does.
+   * Returns a TLS 1.3 context that accepts a peer only if {@code allowed} returns true for the path of its SPIFFE ID.
+   *
+   * <p>The context works only with clients and servers that use an SSLEngine, such as HttpClient. Its methods that
+   * return socket factories throw UnsupportedOperationException. A server must also be configured to require a client
+   * certificate, as {@link #configurator} does.
    */
   public SSLContext context(Predicate<String> allowed) {
     return new SSLContext(new Connections(allowed), null, "TLSv1.3") {};
   }
 
-  /** For the JDK's HttpsServer. */
+  /** Returns a configurator for the JDK's HttpsServer that requires a client certificate with an allowed ID. */
   public HttpsConfigurator configurator(Predicate<String> allowed) {
     return new HttpsConfigurator(context(allowed)) {
       @Override public void configure(HttpsParameters connection) {
@@ -79,8 +90,11 @@ public final class RollcallIdentity {
   }
 
   /**
-   * Add this to every context of an HttpsServer. It refuses requests once the client's certificate has expired or is revoked.
-   * In the last quarter of the certificate's lifetime it asks the client to reconnect: a healthy one has renewed by then.
+   * Returns a filter that answers 403 if the client's certificate has expired or been revoked since the handshake. Add
+   * it to every context of an HttpsServer.
+   *
+   * <p>In the last quarter of the certificate's lifetime, it sets Connection: close so that the client reconnects. A
+   * healthy client has renewed its certificate by then.
    */
   public static Filter enforceExpiry() {
     return new Filter() {
@@ -98,7 +112,10 @@ public final class RollcallIdentity {
     };
   }
 
-  /** The verified id of the peer, such as "/host/web-7/caller". The session must come from `context`. Throws after expiry or revocation. */
+  /**
+   * Returns the path of the peer's verified SPIFFE ID, such as "/host/web-7/caller". The session must come from {@link
+   * #context}. Throws SSLPeerUnverifiedException if the peer's certificate has expired or been revoked.
+   */
   public static String peerOf(SSLSession session) throws SSLPeerUnverifiedException {
     try {
       var leaf = (X509Certificate) session.getPeerCertificates()[0];
@@ -125,7 +142,10 @@ public final class RollcallIdentity {
     return (String) uris.get(0).get(1);
   }
 
-  /** If the files cannot be read, the last certificate stays in use. */
+  /**
+   * Returns the loaded files, and reloads them first if the directory has changed. If the new files cannot be read, the
+   * previous certificate stays in use, and the error is logged once until a read succeeds.
+   */
   private synchronized Loaded current() {
     try {
       if (!versionOf(path).equals(loaded.version)) loaded = load(path);
@@ -137,16 +157,20 @@ public final class RollcallIdentity {
     return loaded;
   }
 
-  /** The agent links a new directory. In a container, the directory may be a mount whose files are replaced. */
+  /**
+   * Returns a value that changes when the files are updated. The agent updates the files by pointing a symbolic link at
+   * a new directory, which changes the inode. In a container, the directory may instead be a mount whose files are
+   * replaced, which changes its timestamp.
+   */
   private static Object versionOf(Path path) throws IOException {
     return Files.readAttributes(path, "fileKey,lastModifiedTime");
   }
 
-  /** Resolves the link first, so that the files belong together. */
+  /** Reads the files. The symbolic link is resolved first, so that all files come from the same update. */
   private static Loaded load(Path path) throws IOException, GeneralSecurityException {
     var version = versionOf(path);
     var directory = path.toRealPath();
-    var list = directory.resolve("revoked"); // An older agent writes none.
+    var list = directory.resolve("revoked"); // An older agent does not write this file.
     Set<String> revoked = Files.notExists(list) ? Set.of() : Set.copyOf(Files.readAllLines(list));
     var keys = KeyManagerFactory.getInstance("SunX509");
     keys.init(readStore(directory.resolve("keystore.p12")), PASSWORD);
@@ -162,7 +186,10 @@ public final class RollcallIdentity {
     return store;
   }
 
-  /** Gives each connection its own context. A shared one would resume sessions, which skips the check of the peer. */
+  /**
+   * Creates a separate SSLContext for each connection. A shared context would resume TLS sessions, and a resumed
+   * session skips the verification of the peer.
+   */
   private final class Connections extends SSLContextSpi {
     private final Predicate<String> allowed;
 
@@ -197,13 +224,19 @@ public final class RollcallIdentity {
       throw new KeyManagementException("rollcall: the context is already initialized");
     }
 
-    /** Callers keep a socket factory, so it would go on using an expired certificate. */
+    /**
+     * Socket factories are not supported, because callers keep a factory, which would then continue to use its
+     * certificate after the certificate has expired.
+     */
     private static UnsupportedOperationException noSockets() {
       return new UnsupportedOperationException("rollcall: use a client or server that is based on SSLEngine");
     }
   }
 
-  /** Keeps a client from writing to a revoked server on an open connection. HttpClient has no hook before a request. */
+  /**
+   * An SSLEngine that prevents a client from writing to an open connection once the server's certificate is revoked.
+   * The check is here because HttpClient has no hook that runs before each request.
+   */
   private final class CheckedEngine extends SSLEngine {
     private final SSLEngine engine;
 
@@ -252,7 +285,10 @@ public final class RollcallIdentity {
     @Override public void setHandshakeApplicationProtocolSelector(BiFunction<SSLEngine, List<String>, String> value) { engine.setHandshakeApplicationProtocolSelector(value); }
   }
 
-  /** The JDK checks the chain, the dates and the key usage. The SPIFFE id replaces the DNS name. */
+  /**
+   * Verifies the peer during the handshake. The JDK verifies the chain, the validity dates and the key usage. This
+   * class adds the revocation list, and checks the SPIFFE ID instead of a DNS name.
+   */
   private final class PeerCheck extends X509ExtendedTrustManager {
     private final Loaded files;
     private final Predicate<String> allowed;

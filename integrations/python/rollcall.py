@@ -1,4 +1,8 @@
-"""Checks the shared token of requests, and reports to the Rollcall agent on this host who uses which version of it.
+"""Authenticates requests that carry a shared token, and reports to the Rollcall agent who uses which version.
+
+A shared token is a secret that many hosts send to authenticate, and its successive values are numbered versions. The
+agent is the Rollcall daemon on this host. It writes the accepted versions to tokens.json in a directory that its
+configuration calls a token file. The usage reports tell Rollcall which callers still send an old version.
 
 Copy this file into your service. It needs Python 3.9 and no packages.
 
@@ -6,8 +10,9 @@ Copy this file into your service. It needs Python 3.9 and no packages.
     application = tokens.wsgi(application)  # Django, Flask
     application = tokens.asgi(application)  # FastAPI, Starlette
 
-The agent replaces the tokens during a rotation. `Rollcall` reads them again by itself, within a second. A response or
-WebSocket that stays open counts as a use every second, and is closed when its version is no longer accepted.
+The agent replaces the tokens during a rotation, and `Rollcall` picks up the change within a second, without a reload. A
+stream, which is a response or WebSocket that stays open, is reported as a use every second. It is closed when the
+version that its caller sent is no longer accepted.
 """
 from __future__ import annotations
 
@@ -34,19 +39,22 @@ from weakref import WeakSet
 
 REFUSAL = b'{"error":"node token invalid"}'
 REFUSAL_HEADERS = (("Content-Type", "application/json"), ("Content-Length", str(len(REFUSAL))))
-# Some clients send their Basic password only after this challenge.
+# Some clients send their Basic password only after they receive this challenge.
 CHALLENGE = ("WWW-Authenticate", 'Basic realm="service"')
 READ_EVERY_SECONDS = 0.2
 REPORT_EVERY_SECONDS = 1
-# The largest report that the agent accepts.
+# The maximum number of entries that the agent accepts in one usage report.
 USES_PER_REPORT = 500
-# Bounds the memory for unreported callers while the agent is down. Further callers are counted without a name.
+# The limit on unreported entries, which bounds memory while the agent is down. Beyond it, requests from new callers are
+# counted by version only, without their address and user agent.
 MAX_WAITING_USES = 10_000
 USER_AGENT_CHARACTERS = 128
-# The longest token that the hub accepts.
+# The length of the longest token that the hub (the Rollcall server) accepts. Accepted tokens are padded to it.
 TOKEN_BYTES = 4096
-# Uses have times on the monotonic clock, so that a late report does not change their order. A fork shares that clock.
+# Identifies this process's monotonic clock to the agent. Uses are timed on that clock, so that a delayed report does
+# not change their order. A forked process shares the clock, so it keeps the id.
 _CLOCK_ID = os.urandom(8).hex()
+# The names of the background threads that send usage reports and check open streams.
 REPORTER, SWEEPER = "rollcall", "rollcall-streams"
 ENDED = "rollcall: the token of this request is no longer accepted"
 # Some proxies add the port to a forwarded address: 192.0.2.7:40112 or [2001:db8::7]:40112.
@@ -57,26 +65,33 @@ _instances: WeakSet[Rollcall] = WeakSet()
 
 
 class Rollcall:
-    """The tokens of one token file. Threads can share it."""
+    """Checks requests against the tokens of one token file, and reports their use. It is thread-safe."""
 
     def __init__(self, directory: str | os.PathLike[str]) -> None:
-        """`directory` is the `path` of the token file in the agent's configuration. Fails if it is missing or invalid."""
+        """Reads `tokens.json` in `directory`, which is the `path` of the token file in the agent's configuration.
+
+        Raises `OSError` if the file cannot be read, and `ValueError` if it is invalid.
+        """
         self._path = f"{directory}/tokens.json"
         self._tokens = _Tokens(_read(self._path), self._path)
         self._read_at = time.monotonic()
         self._can_read = True
-        self._reading = threading.RLock()  # for changes of the fields above
-        self._lock = threading.Lock()  # for the fields below
-        # Not yet reported: the count, and the first and the last time, by (version, source, user agent).
+        self._reading = threading.RLock()  # guards changes to the fields above
+        self._lock = threading.Lock()  # guards the fields below
+        # The requests that are not yet reported. Maps (version, source address, user agent) to the number of requests
+        # and the times of the first and the last request.
         self._uses: dict[tuple[int, str, str], tuple[int, int, int]] = {}
-        # The names of the running threads. Asking the threads themselves would slow down every request.
+        # The names of the running background threads. Querying the thread objects would slow down every request.
         self._threads: set[str] = set()
-        # Changing this set needs no lock, so a finalizer can remove a stream.
+        # The open streams. Changing this set needs no lock, so a finalizer can safely remove a stream.
         self._streams: set[_Stream] = set()
         _instances.add(self)
 
     def wsgi(self, application: Callable[[Any, Any], Iterable[bytes]]) -> Callable[[Any, Any], Iterable[bytes]]:
-        """WSGI middleware: answers 401 unless the request has an accepted token."""
+        """Wraps a WSGI application, and answers 401 unless the request has an accepted token.
+
+        The application finds the token's version in `environ["rollcall.version"]`.
+        """
 
         def guarded(environ: dict[str, Any], start_response: Callable[..., object]) -> Iterable[bytes]:
             caller = environ.get("REMOTE_ADDR"), environ.get("HTTP_X_FORWARDED_FOR"), environ.get("HTTP_USER_AGENT")
@@ -97,7 +112,7 @@ class Rollcall:
             except BaseException:
                 stream.done()
                 raise
-            # Servers treat lists and files specially, and neither is endless.
+            # Return lists and files unwrapped, because servers treat them specially, and both have a finite length.
             if isinstance(body, (list, tuple)) or type(body) is environ.get("wsgi.file_wrapper"):
                 stream.done()
                 return body
@@ -108,7 +123,11 @@ class Rollcall:
     def asgi(
         self, application: Callable[[Any, Any, Any], Awaitable[None]]
     ) -> Callable[[Any, Any, Any], Coroutine[Any, Any, None]]:
-        """ASGI middleware: answers 401 unless the request has an accepted token. Covers WebSockets too."""
+        """Wraps an ASGI application, and answers 401 unless the request has an accepted token.
+
+        A WebSocket without an accepted token is closed before its handshake completes. The application finds the
+        token's version in `scope["rollcall.version"]`.
+        """
 
         async def guarded(
             scope: dict[str, Any], receive: Callable[[], Awaitable[Any]], send: Callable[[Any], Awaitable[None]]
@@ -145,9 +164,12 @@ class Rollcall:
         forwarded_for: str | None = None,
         user_agent: str | None = None,
     ) -> int | None:
-        """Returns the version of an accepted token, or None. For servers that speak neither WSGI nor ASGI.
+        """Returns the version of the token in `value` if the token is accepted, and otherwise None.
 
-        `value` is that of the header or decoded query parameter with the token, and `address` that of the connection.
+        This is for servers that use neither WSGI nor ASGI. `value` is the whole value of the header that carries the
+        token, or the decoded value of the query parameter. `address` is the remote IP address of the connection.
+
+        Accepted and disabled tokens are reported to the agent as a use. Unknown tokens are not reported.
         """
         return self._check(self._current(), value, (address, forwarded_for, user_agent))
 
@@ -159,16 +181,18 @@ class Rollcall:
         forwarded_for: str | None = None,
         user_agent: str | None = None,
     ) -> Callable[[], None]:
-        """For a stream that `check` has accepted, as in gRPC. Call the returned function when the stream has ended.
+        """Tracks a long-lived stream, such as a gRPC stream, whose token `check` has accepted.
 
-        Reports the stream as a use, and calls `end` from another thread when the version is no longer accepted.
+        While the stream is open, it is reported as a use every second. When its version is no longer accepted, `end` is
+        called from another thread, and must close the stream. Call the returned function when the stream has finished.
         """
         return self._watch(version, (address, forwarded_for, user_agent), end).done
 
     def token_to_send(self) -> str:
-        """The token for requests to others. Call this for each request, because a rotation changes the token.
+        """Returns the token to send in outgoing requests.
 
-        Raises `LookupError` if this host no longer has the token.
+        Call this for each request, because a rotation changes the token. Raises `LookupError` if the agent has
+        withdrawn the token from this host.
         """
         token = self._current().to_send
         if token is None:
@@ -176,9 +200,13 @@ class Rollcall:
         return token
 
     def _current(self) -> _Tokens:
-        """Reads the file at most five times a second. If that fails, the last tokens remain valid."""
+        """Returns the current tokens, and rereads the file if the last read was at least 200 ms ago.
+
+        If the file is unreadable or invalid, the previous tokens remain valid, and the error is logged once until a
+        read succeeds.
+        """
         if time.monotonic() - self._read_at >= READ_EVERY_SECONDS:
-            # Other threads must wait, because after an idle time the last tokens can be of any age.
+            # Other threads must wait for the read, because after an idle period the cached tokens can be of any age.
             with self._reading:
                 self._read_again()
         return self._tokens
@@ -214,7 +242,7 @@ class Rollcall:
         return stream
 
     def _start(self, name: str, work: Callable[[], None]) -> None:
-        """If the thread fails, the next request starts another."""
+        """Starts the named background thread unless it is running. If it fails, the next request starts another."""
 
         def run() -> None:
             try:
@@ -230,12 +258,16 @@ class Rollcall:
                 self._threads.add(name)
 
     def _sweep(self) -> None:
-        """Runs until no stream is open. A stream that was not open at the previous sweep may be an ordinary request."""
+        """Checks the open streams once a second, and returns when none is left.
+
+        Counts each stream as a use, and closes the streams whose version is no longer accepted. A stream that was not
+        yet open at the previous sweep is skipped, because it may be an ordinary short request.
+        """
         before: set[_Stream] = set()
         while True:
             time.sleep(REPORT_EVERY_SECONDS)
             with self._lock:
-                # In this order, a new stream is either in the copy, or starts another sweeper.
+                # Remove the name before copying, so that a new stream is either in the copy or starts another sweeper.
                 self._threads.discard(SWEEPER)
                 streams = self._streams.copy()
                 if not streams:
@@ -249,6 +281,7 @@ class Rollcall:
             before = streams
 
     def _count(self, version: int, caller: tuple[str | None, ...]) -> None:
+        """Records one request for the next report, and starts the reporting thread if it is not running."""
         address, forwarded_for, user_agent = caller
         source = _source(address, forwarded_for, self._tokens.trusted_proxies)
         use = version, source, (user_agent or "")[:USER_AGENT_CHARACTERS]
@@ -259,13 +292,18 @@ class Rollcall:
             self._start(REPORTER, self._report)
 
     def _add(self, use: tuple[int, str, str], count: int, first_ns: int, last_ns: int) -> None:
+        """Merges requests into the unreported uses. The caller must hold `_lock`."""
         if len(self._uses) >= MAX_WAITING_USES and use not in self._uses:
             use = use[0], "unknown", ""
         before, since_ns, until_ns = self._uses.get(use) or (0, first_ns, last_ns)
         self._uses[use] = before + count, min(since_ns, first_ns), max(until_ns, last_ns)
 
     def _report(self) -> None:
-        """Runs until everything is reported. The first use is sent at once, those that follow once a second."""
+        """Sends usage reports to the agent until no unreported uses remain.
+
+        The first report is sent immediately, and later ones once a second, or without a pause after a full report. A
+        report that fails is retried.
+        """
         while True:
             with self._lock:
                 uses = {use: self._uses.pop(use) for use in list(islice(self._uses, USES_PER_REPORT))}
@@ -283,7 +321,10 @@ class Rollcall:
 
 
 def _forget_threads() -> None:
-    """A fork copies no threads, and one of them may have held a lock."""
+    """Resets the locks and thread names in a forked child.
+
+    The background threads do not exist in the child, and one of them may have held a lock at the time of the fork.
+    """
     for instance in _instances:
         instance._reading, instance._lock, instance._threads = threading.RLock(), threading.Lock(), set()
 
@@ -293,7 +334,7 @@ if hasattr(os, "register_at_fork"):
 
 
 class _Stream:
-    """A request that has not ended yet."""
+    """An open request or connection that must be closed when its version is no longer accepted."""
 
     __slots__ = ("_end", "_streams", "caller", "is_ended", "version")
 
@@ -304,9 +345,11 @@ class _Stream:
         self._end, self._streams = end, streams
 
     def done(self) -> None:
+        """Stops tracking the stream, because it has finished."""
         self._streams.discard(self)
 
     def end(self) -> None:
+        """Closes the stream through its callback, unless it has already finished."""
         if self not in self._streams:
             return
         self.done()
@@ -322,7 +365,10 @@ class _Stream:
 
 
 class _WsgiBody:
-    """Not a generator, because closing one that has not started would not close the application's body."""
+    """A response body that raises `ConnectionAbortedError` once the request's token is no longer accepted.
+
+    It is not a generator, because closing a generator that has not started would not close the application's body.
+    """
 
     def __init__(self, body: Iterable[bytes], stream: _Stream) -> None:
         self._body, self._stream = body, stream
@@ -343,7 +389,10 @@ class _WsgiBody:
 
 
 def _shut_down(environ: dict[str, Any]) -> None:
-    """Ends an idle response or a WebSocket, if the WSGI server provides its socket."""
+    """Shuts down the request's socket, to interrupt an idle response or a WebSocket.
+
+    Does nothing unless the WSGI server exposes the socket, as Gunicorn and Werkzeug do.
+    """
     connection = environ.get("gunicorn.socket") or environ.get("werkzeug.socket")
     if connection is not None:
         with suppress(OSError):
@@ -351,7 +400,10 @@ def _shut_down(environ: dict[str, Any]) -> None:
 
 
 class _AsgiCall:
-    """Ends a request by canceling its task. Without asyncio, as in Trio, its next message fails instead."""
+    """Runs one ASGI request, and cancels its asyncio task when its token is no longer accepted.
+
+    Without asyncio, as in Trio, the request's next `send` or `receive` raises `ConnectionAbortedError` instead.
+    """
 
     def __init__(
         self,
@@ -390,7 +442,7 @@ class _AsgiCall:
     async def send(self, event: Any) -> None:
         self._stream.require_open()
         await self._send(event)
-        # Background tasks run after the response, and must not be canceled.
+        # Stop tracking once the response is complete, because background tasks run after it and must not be canceled.
         kind = event["type"]
         if kind == "websocket.close" or (kind == "http.response.body" and not event.get("more_body")):
             self._stream.done()
@@ -407,7 +459,7 @@ class _AsgiCall:
 
 
 class _Tokens:
-    """The content of `tokens.json`."""
+    """The parsed content of `tokens.json`."""
 
     def __init__(self, text: str, path: str):
         self.text = text
@@ -415,7 +467,8 @@ class _Tokens:
             file = json.loads(text)
             encoded = [(one["version"], one["token"].encode()) for one in file["accept"]]
             self.accepted = [(version, len(token), token.ljust(TOKEN_BYTES, b"~")) for version, token in encoded]
-            # Callers of a disabled version are refused, and reported to the agent.
+            # Maps the hex SHA-256 digest of each disabled token to its version. A request with such a token is
+            # rejected, but is still reported to the agent.
             self.disabled = {one["sha256"]: one["version"] for one in file.get("disabled", [])}
             self.to_send = None  # After the agent has withdrawn the token, no token is accepted or sent.
             if not file.get("withdrawn"):
@@ -425,16 +478,19 @@ class _Tokens:
             self.basic_user: str | None = file.get("basicUser")
             self.query_parameter: str | None = file.get("queryParameter")
             self.refusal_headers = [*REFUSAL_HEADERS] if self.basic_user is None else [*REFUSAL_HEADERS, CHALLENGE]
-            self.socket = file.get("socket")  # The agent's. Without it, nothing is reported.
+            self.socket = file.get("socket")  # The agent's Unix socket. Without it, nothing is reported.
             self.trusted_proxies = [ip_network(one, strict=False) for one in file.get("trustedProxies", [])]
         except (ValueError, LookupError, TypeError, AttributeError, StopIteration):
-            # The original error could contain a part of a token.
+            # The original error is dropped, because its message could contain part of a token.
             raise ValueError(f"{path} has no valid tokens") from None
 
     def token_in(self, value: str) -> str:
-        """Returns an empty string if the value has another scheme or user."""
+        """Extracts the token from the value of the header or query parameter.
+
+        Returns an empty string if an Authorization header has the wrong scheme or the wrong Basic user.
+        """
         if self.query_parameter is not None:
-            # A token has no spaces, so each was a + that the caller did not escape.
+            # Tokens contain no spaces, so each space is a + that the caller did not escape and URL decoding replaced.
             return value.replace(" ", "+")
         if self.header != "authorization":
             return value.strip()
@@ -448,9 +504,10 @@ class _Tokens:
         return password if scheme.lower() == "basic" and user == self.basic_user else ""
 
     def find_accepted(self, token: bytes) -> int | None:
-        """Compares every byte that the caller sent with every accepted token.
+        """Returns the version of an accepted token, or None for any other token.
 
-        Those are padded, so the duration reveals neither their length nor which one matched.
+        Every byte that the caller sent is compared with every accepted token. The accepted tokens are padded to a fixed
+        length, so the time taken reveals neither their length nor which one matched.
         """
         found, sent = None, len(token)
         for version, length, padded in self.accepted:
@@ -459,7 +516,10 @@ class _Tokens:
 
 
 def _query_value(query: str, name: str) -> str:
-    """A repeated parameter is refused, because a proxy might have checked the other value."""
+    """Returns the decoded value of a query parameter, or an empty string if it is missing or repeated.
+
+    A repeated parameter is rejected, because a proxy might have checked a different value.
+    """
     values = parse_qs(query, keep_blank_values=True).get(name, [])
     return values[0] if len(values) == 1 else ""
 
@@ -470,9 +530,13 @@ def _read(path: str) -> str:
 
 
 def _source(address, forwarded_for, trusted_proxies) -> str:
-    """The address of the caller. Every proxy appends the address of its client. So the caller is the last address that
-    is not a trusted proxy."""
-    # A connection through a Unix socket has no address.
+    """Returns the IP address of the caller.
+
+    Each proxy appends its client's address to X-Forwarded-For, so the search starts at the connection's address and
+    moves backward through that header. It stops at the first address that is not a trusted proxy, or before an entry
+    that is not a valid address.
+    """
+    # A connection through a Unix socket has no IP address, so it is reported as local.
     source = (address or "127.0.0.1").removeprefix("::ffff:")
     if trusted_proxies and forwarded_for:
         for entry in reversed(forwarded_for.split(",")):
@@ -487,7 +551,10 @@ def _source(address, forwarded_for, trusted_proxies) -> str:
 
 
 def _post(path: str, uses: dict[tuple[int, str, str], tuple[int, int, int]]) -> bool:
-    """Returns whether the agent has answered. If not, the uses must be sent again."""
+    """Sends one usage report to the agent, and returns False if the uses must be sent again.
+
+    Returns True if the agent accepted the report, or rejected it permanently with a 4xx status other than 429.
+    """
     items = [
         {
             "version": version,
@@ -513,7 +580,7 @@ def _post(path: str, uses: dict[tuple[int, str, str], tuple[int, int, int]]) -> 
         return False
     finally:
         connection.close()
-    # The agent would refuse the same report again, and all later uses would wait behind it.
+    # A rejected report is dropped. The agent would reject it again, and all later reports would wait behind it.
     is_refused = 400 <= status < 500 and status != 429
     if is_refused:
         log.error("The agent refused a report of usage with status %s", status)

@@ -1,4 +1,7 @@
-"""Mutual TLS with the certificate that the Rollcall agent keeps current. Only peers with an allowed SPIFFE id connect.
+"""Mutual TLS with a certificate that the agent (the Rollcall daemon on this host) writes to a directory and renews.
+
+The agent's configuration calls that directory a token file. Only peers with an allowed SPIFFE ID can connect. You
+specify an ID by its path, such as /service/control-plane, and the peer must be in this host's trust domain.
 
 Copy this file into your service. It needs Python 3.9 and no packages.
 
@@ -8,9 +11,10 @@ Copy this file into your service. It needs Python 3.9 and no packages.
 
     urllib.request.urlopen(url, context=client_context("/etc/api/tls", ["/host/web-7/listener"]))
 
-Every new connection uses the current files, so renewals and authority rotations need no reload.
+Every new connection uses the current files, so neither a renewal nor a rotation of the CA requires a reload.
 The handshake, and each read and write, fail if the peer is on the agent's list of revoked certificates.
-A server cannot read from a connection after the client's certificate has expired. With keep-alive, use `should_close`.
+A server cannot read from a connection after the client's certificate has expired. If your server uses keep-alive,
+call `should_close` for each response, so that clients reconnect before then.
 """
 from __future__ import annotations
 
@@ -27,32 +31,39 @@ log = logging.getLogger("rollcall")
 
 
 def server_context(directory: str, allowed: list[str] | Callable[[str], object]) -> ssl.SSLContext:
-    """Accepts only clients with one of the `allowed` ids, which are paths in this host's trust domain.
+    """Returns a TLS 1.3 server context that accepts only clients with one of the `allowed` IDs.
 
-    `allowed` can also be a function of the path. To accept every host, pass `re.compile("/host/[^/]+/caller").fullmatch`.
+    `allowed` is a list of SPIFFE ID paths in this host's trust domain, or a function that returns whether a path is
+    allowed. To accept every host, pass `re.compile("/host/[^/]+/caller").fullmatch`.
 
-    `directory` is the `path` of a token file with `identity`. Fails if it has no certificate. Changes to the returned
-    context have no effect, so an HTTP library cannot add the system's roots to it.
+    `directory` is the `path` of a token file with `identity` in the agent's configuration. Raises `OSError` or
+    `ValueError` if its files are missing or invalid.
+
+    Changes to the returned context have no effect, so an HTTP library cannot add the system's root certificates to it.
     """
     return _Files(ssl.PROTOCOL_TLS_SERVER, directory, allowed).new_context()
 
 
 def client_context(directory: str, allowed: list[str] | Callable[[str], object]) -> ssl.SSLContext:
-    """Like `server_context`. Accepts only servers with one of the `allowed` ids."""
+    """Like `server_context`, but returns a client context that accepts only servers with one of the `allowed` IDs."""
     return _Files(ssl.PROTOCOL_TLS_CLIENT, directory, allowed).new_context()
 
 
 def should_close(peer_certificate: Mapping[str, Any]) -> bool:
-    """Whether to answer with `Connection: close`. Pass `getpeercert()`, or `get_extra_info("peercert")` in asyncio.
+    """Returns whether a server should answer with `Connection: close`, so that the client reconnects.
 
-    True in the last quarter of the certificate's lifetime. A healthy client has a newer certificate by then.
+    Pass the result of `getpeercert()`, or of `get_extra_info("peercert")` in asyncio. Returns True from the start of
+    the last quarter of the certificate's lifetime. A healthy client has renewed its certificate by then.
     """
     start, end = (ssl.cert_time_to_seconds(peer_certificate[name]) for name in ("notBefore", "notAfter"))
     return time.time() >= end - (end - start) / 4
 
 
 class _CheckedPeer:
-    """Checks the peer's id after the handshake. Reading or writing starts a handshake too, so both wait for the check."""
+    """A mixin that checks the peer's SPIFFE ID after the handshake, and the revocation list on each read and write.
+
+    A read or write can start a handshake implicitly, so both first complete the handshake and the check of the ID.
+    """
 
     _is_allowed = False
 
@@ -78,7 +89,7 @@ class _CheckedPeer:
     def read(self, *args, **kwargs):
         self._require_check()
         data = super().read(*args, **kwargs)
-        # Check after the read, which can block until long after the expiry.
+        # Check after the read, because the certificate can expire while the read is blocked.
         if data and self.server_side and time.time() >= self._expires_at:
             raise ssl.SSLCertVerificationError(ssl.SSL_ERROR_SSL, "The client's certificate has expired")
         if data:
@@ -99,11 +110,14 @@ class _Socket(_CheckedPeer, ssl.SSLSocket):
 
 
 class _Object(_CheckedPeer, ssl.SSLObject):
-    """For asyncio."""
+    """The counterpart of `_Socket` that asyncio uses."""
 
 
 class _Context(ssl.SSLContext):
-    """Passes each connection to the context of the current files, because a context cannot remove a trusted root."""
+    """An SSLContext that delegates each new connection to the context that was built from the current files.
+
+    Updating one context in place would not work, because an SSLContext cannot remove a trusted root.
+    """
 
     sslsocket_class = _Socket
     sslobject_class = _Object
@@ -124,11 +138,13 @@ class _Context(ssl.SSLContext):
 
 
 class _Files:
+    """Loads the files in the agent's directory into a context, and builds a new context whenever they change."""
+
     def __init__(self, protocol, path: str, allowed: list[str] | Callable[[str], object]):
         self._protocol = protocol
         self._path = path
         self.is_allowed = allowed if callable(allowed) else frozenset(allowed).__contains__
-        self._lock = threading.Lock()  # for the fields below
+        self._lock = threading.Lock()  # guards the fields below
         self._version: tuple[int, int] | None = None
         self._can_read = True
         self._read()
@@ -137,14 +153,18 @@ class _Files:
         context = _Context(self._protocol)
         context.files = self
         context.minimum_version = ssl.TLSVersion.TLSv1_3
-        context.check_hostname = False  # The SPIFFE id replaces the DNS name.
+        context.check_hostname = False  # The SPIFFE ID is checked instead of the DNS name.
         context.verify_mode = ssl.CERT_REQUIRED
         if self._protocol == ssl.PROTOCOL_TLS_SERVER:
             context.num_tickets = 0  # A resumed session would skip the check of the client's certificate.
         return context
 
     def current(self) -> _Context:
-        """If the files cannot be read, the last certificate stays in use."""
+        """Returns the context for the current files, and reloads them first if the directory has changed.
+
+        If the new files cannot be read, the previous certificate stays in use, and the error is logged once until a
+        read succeeds.
+        """
         with self._lock:
             try:
                 self._read()
@@ -156,8 +176,12 @@ class _Files:
             return self._context
 
     def _read(self) -> None:
-        """Resolves the link first, so that the files belong together."""
-        # The agent links a new directory. In a container, the directory may be a mount whose files are replaced.
+        """Loads the files, unless the directory is unchanged since the last read.
+
+        The symbolic link is resolved first, so that all files come from the same update.
+        """
+        # The agent updates the files by pointing a symbolic link at a new directory, which changes the inode. In a
+        # container, the directory may instead be a mount whose files are replaced, which changes its timestamp.
         found = os.stat(self._path)
         version = (found.st_ino, found.st_ctime_ns)
         if version == self._version:
@@ -169,7 +193,7 @@ class _Files:
         context.trust_domain = trust_domain
         context.load_cert_chain(f"{directory}/cert.pem", f"{directory}/key.pem")
         context.load_verify_locations(f"{directory}/bundle.pem")
-        if "revoked" in os.listdir(directory):  # An older agent writes no list.
+        if "revoked" in os.listdir(directory):  # An older agent does not write this file.
             with open(f"{directory}/revoked", encoding="ascii") as file:
                 context.revoked = frozenset(file.read().split())
         self._version, self._context = version, context

@@ -1,5 +1,8 @@
 /**
- * Mutual TLS with the certificate that the Rollcall agent keeps current. Only peers with an allowed SPIFFE id connect.
+ * Mutual TLS with a certificate that the agent (the Rollcall daemon on this host) writes to a directory and renews.
+ *
+ * The agent's configuration calls that directory a token file. Only peers with an allowed SPIFFE ID can connect. You
+ * specify an ID by its path, such as /service/control-plane, and the peer must be in this host's trust domain.
  *
  * Copy this file into your service. It needs Node 22 and no packages.
  *
@@ -7,7 +10,7 @@
  *     identity.createServer(['/service/control-plane'], app).listen(8443);
  *     https.get(url, { agent: identity.createAgent(['/host/web-7/listener']) });
  *
- * Every new connection uses the current files, so renewals and authority rotations need no reload.
+ * Every new connection uses the current files, so neither a renewal nor a rotation of the CA requires a reload.
  * Server and client check the agent's list of revoked certificates for each request.
  * The server closes a connection when the client's certificate expires, and asks the client to reconnect before that.
  */
@@ -24,19 +27,25 @@ import {
 } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
 
-/** Paths of SPIFFE ids in this host's trust domain, or a function that decides about one path. */
+/**
+ * The allowed peers: a list of SPIFFE ID paths in this host's trust domain, or a function that returns whether a path
+ * is allowed.
+ */
 export type Allowed = readonly string[] | ((path: string) => boolean);
 
 interface Peer {
   readonly path: string;
   readonly serial: string;
-  /** The start of the last quarter of the certificate's lifetime. A healthy client has a newer certificate by then. */
+  /**
+   * The time from which responses ask the client to reconnect: the start of the last quarter of the certificate's
+   * lifetime. A healthy client has renewed its certificate by then.
+   */
   readonly reconnectAtMs: number;
 }
 
-/** A longer timer would fire at once. */
+/** The longest delay that `setTimeout` supports. A timer with a longer delay would fire immediately. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
-/** How often the server looks for revoked clients among connections that send no requests, such as streams. */
+/** How often the server checks open connections for revoked clients. This covers streams and idle connections. */
 const SWEEP_MS = 1_000;
 const REQUEST_EVENTS = new Set(['request', 'upgrade', 'connect', 'checkContinue', 'checkExpectation']);
 
@@ -45,23 +54,31 @@ interface Files {
   readonly trustDomain: string;
   readonly revoked: ReadonlySet<string>;
   readonly options: SecureContextOptions;
-  /** Slow to build, so it is kept when only the list of revoked certificates changes. */
+  /** Building a context is slow, so it is reused when only the list of revoked certificates changes. */
   readonly context: SecureContext;
 }
 
+/** Creates HTTPS servers and client agents from the certificate, key and trust bundle in one directory. */
 export class Identity {
   readonly #path: string;
   readonly #peers = new WeakMap<object, Peer>();
   #files: Files;
   #canRead = true;
 
-  /** `directory` is the `path` of a token file with `identity`. Throws if it has no certificate. */
+  /**
+   * Loads the files in `directory`, which is the `path` of a token file with `identity` in the agent's configuration.
+   * Throws if the files are missing or invalid.
+   */
   constructor(directory: string) {
     this.#path = directory;
     this.#files = readFiles(directory);
   }
 
-  /** An HTTPS server for clients with one of the `allowed` ids. */
+  /**
+   * Returns an HTTPS server that accepts only clients with one of the `allowed` IDs. The server closes the connection
+   * of any other client without an HTTP response. It also closes a connection when the client's certificate expires or
+   * is revoked.
+   */
   createServer(allowed: Allowed, listener?: RequestListener): Server {
     let files = this.#current();
     const server = createServer({ ...files.options, requestCert: true, rejectUnauthorized: true }, listener);
@@ -80,13 +97,13 @@ export class Identity {
       }, SWEEP_MS).unref();
       server.once('close', () => clearInterval(sweep));
     });
-    // A listener could not keep the application's listeners from handling the request.
+    // Override `emit`, because an event listener could not stop the application's listeners from handling the request.
     const emit: (event: string, ...args: unknown[]) => boolean = server.emit.bind(server);
     server.emit = ((event: string, ...args: [{ socket: TLSSocket }]) => {
       if (REQUEST_EVENTS.has(event) && closeIfRevoked(args[0].socket, this.#current())) return true;
       return emit(event, ...args);
     }) as Server['emit'];
-    // Wrap the HTTP server's listeners, so that it never sees a connection of another peer.
+    // Wrap the HTTP server's own listeners, so that they never receive a connection from a peer that is not allowed.
     const serve = server.listeners('secureConnection');
     server.removeAllListeners('secureConnection').on('secureConnection', (socket: TLSSocket) => {
       const certificate = socket.getPeerCertificate();
@@ -109,14 +126,20 @@ export class Identity {
     return server;
   }
 
-  /** The verified id of the caller, such as `/service/control-plane`. The request must come from `createServer`. */
+  /**
+   * Returns the path of the caller's verified SPIFFE ID, such as `/service/control-plane`. Throws if the request did
+   * not arrive at a server from this object's `createServer`.
+   */
   peerOf(request: IncomingMessage): string {
     const peer = this.#peers.get(request.socket);
     if (peer === undefined) throw new Error('rollcall: the request did not come from a server of this identity');
     return peer.path;
   }
 
-  /** An agent for `https.request` that sends requests only to servers with one of the `allowed` ids. */
+  /**
+   * Returns a keep-alive `https.Agent` that sends requests only to servers with one of the `allowed` IDs. A request
+   * fails if the server's certificate is revoked, even on a connection that is already open.
+   */
   createAgent(allowed: Allowed): Agent {
     const agent = new Agent({
       keepAlive: true,
@@ -144,14 +167,18 @@ export class Identity {
       reuse(socket, request);
       if (isRevoked(socket as TLSSocket)) request.destroy(revokedError());
     };
-    // With `maxSockets`, a waiting request gets a socket directly from the previous request.
+    // With `maxSockets`, a queued request receives its socket directly from the previous request, without a call to
+    // `reuseSocket`.
     agent.prependListener('free', (socket: TLSSocket) => {
       if (!socket.destroyed && isRevoked(socket)) socket.destroy();
     });
     return agent;
   }
 
-  /** Returns the peer's path. Node escapes commas inside a name, so splitting the list is safe. */
+  /**
+   * Returns the path of the peer's SPIFFE ID, or an error if the certificate is revoked or the ID is not allowed. Node
+   * escapes commas inside a subject alternative name, so splitting the list at commas is safe.
+   */
   #check(certificate: PeerCertificate, allowed: Allowed): string | Error {
     if (this.#current().revoked.has(serialOf(certificate))) return revokedError();
     const uris = certificate.subjectaltname?.split(', ').filter((name) => name.startsWith('URI:')) ?? [];
@@ -161,7 +188,10 @@ export class Identity {
     return isAllowed ? path : new Error(`rollcall: the peer's SPIFFE id is not allowed: ${uris.join(', ')}`);
   }
 
-  /** If the files cannot be read, the last certificate stays in use. */
+  /**
+   * Returns the loaded files, and reloads them first if the directory has changed. If the new files cannot be read, the
+   * previous certificate stays in use, and the error is logged once until a read succeeds.
+   */
   #current(): Files {
     try {
       if (versionOf(this.#path) !== this.#files.version) this.#files = readFiles(this.#path, this.#files);
@@ -174,13 +204,17 @@ export class Identity {
   }
 }
 
-/** The agent links a new directory. In a container, the directory may be a mount whose files are replaced. */
+/**
+ * Returns a value that changes when the files are updated. The agent updates the files by pointing a symbolic link at a
+ * new directory, which changes the inode. In a container, the directory may instead be a mount whose files are
+ * replaced, which changes its timestamp.
+ */
 function versionOf(path: string): string {
   const { ino, mtimeMs } = statSync(path);
   return `${ino} ${mtimeMs}`;
 }
 
-/** Resolves the link first, so that the files belong together. */
+/** Reads the files. The symbolic link is resolved first, so that all files come from the same update. */
 function readFiles(path: string, last?: Files): Files {
   const version = versionOf(path);
   const directory = realpathSync(path);
@@ -196,7 +230,7 @@ function readFiles(path: string, last?: Files): Files {
   return {
     version,
     trustDomain: new URL(read('spiffe-id').toString()).host,
-    // An older agent writes no list.
+    // An older agent does not write the list of revoked certificates.
     revoked: new Set(readdirSync(directory).includes('revoked') ? read('revoked').toString().match(/\w+/g) : []),
     options,
     context: last && isDeepStrictEqual(options, last.options) ? last.context : createSecureContext(options),

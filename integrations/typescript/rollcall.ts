@@ -1,13 +1,20 @@
 /**
- * Checks the shared token of requests, and reports to the Rollcall agent on this host who uses which version of it.
+ * Authenticates requests that carry a shared token, and reports to the Rollcall agent which callers use which version
+ * of the token.
  *
- * Copy this file into your service. It needs Node 22 and no packages. Plain JavaScript can import it from Node 22.18 on.
+ * A shared token is a secret that many hosts send to authenticate, and its successive values are numbered versions. The
+ * agent is the Rollcall daemon on this host. It writes the accepted versions to tokens.json in a directory that its
+ * configuration calls a token file. The usage reports tell Rollcall which callers still send an old version.
+ *
+ * Copy this file into your service. It needs Node 22 and no packages. Plain JavaScript can import it on Node 22.18 or
+ * later.
  *
  *     const rollcall = new Rollcall('/etc/api/token');
  *     app.use(rollcall.middleware);
  *
- * The agent replaces the tokens during a rotation. `Rollcall` reads them again by itself, within a second. A response
- * or WebSocket that stays open counts as a use every second, and is closed when its version is no longer accepted.
+ * The agent replaces the tokens during a rotation, and `Rollcall` picks up the change within a second, without a
+ * reload. A stream, which is a response or WebSocket that stays open, is reported as a use every second. It is closed
+ * when the version that its caller sent is no longer accepted.
  */
 import { hash, randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -23,20 +30,25 @@ declare module 'node:http' {
   }
 }
 
+/** The sender of a request, as it is reported to the agent. */
 export interface Caller {
-  /** Address of the connection. */
+  /** The remote IP address of the connection, without the port. */
   readonly address?: string | undefined;
-  /** The header `X-Forwarded-For`. It counts only if the connection comes from a trusted proxy. */
+  /** The X-Forwarded-For header. It is used only if the connection comes from a trusted proxy. */
   readonly forwardedFor?: string | undefined;
   readonly userAgent?: string | undefined;
 }
 
+/** The parsed content of `tokens.json`. */
 interface Tokens {
   readonly text: string;
-  /** `undefined` after the agent has withdrawn the token. Then no token is accepted. */
+  /** The token for outgoing requests. `undefined` if the agent has withdrawn the token, and then none is accepted. */
   readonly toSend: string | undefined;
   readonly accepted: readonly { readonly version: number; readonly length: number; readonly padded: Uint16Array }[];
-  /** Disabled versions by the hex SHA-256 of their token. Their callers are refused, and reported to the agent. */
+  /**
+   * Maps the hex SHA-256 digest of each disabled token to its version. A request with such a token is rejected, but is
+   * still reported to the agent.
+   */
   readonly disabled: ReadonlyMap<string, number>;
   readonly header: string;
   /** Whether the header has the form `Bearer TOKEN`. */
@@ -45,7 +57,7 @@ interface Tokens {
   readonly basicUser: string | undefined;
   /** If set, the token is in this query parameter, and not in a header. */
   readonly queryParameter: string | undefined;
-  /** The agent's socket. Without it, nothing is reported. */
+  /** The path of the agent's Unix socket, which receives the usage reports. Without it, nothing is reported. */
   readonly socket: string | undefined;
   readonly trustedProxies: BlockList;
 }
@@ -55,6 +67,7 @@ interface AcceptedToken {
   readonly token: string;
 }
 
+/** One entry of a usage report: how often one caller sent one version, and the times of the first and last request. */
 interface Use {
   readonly version: number;
   readonly source: string;
@@ -64,40 +77,54 @@ interface Use {
   lastUs: number;
 }
 
+/** An open response or connection that must be closed when its version is no longer accepted. */
 interface Stream {
   readonly version: number;
   readonly caller: Caller;
   readonly end: () => void;
-  /** A response that waits behind another one gets no event when this connection closes. */
+  /**
+   * The stream's connection. Sweeps check whether it is destroyed, because a pipelined response that is queued behind
+   * another response receives no event when the connection closes.
+   */
   readonly socket: Duplex | undefined;
-  /** Whether it was open at the previous sweep. Until then, it may be an ordinary request. */
+  /**
+   * Whether the stream was already open at the previous sweep. Sweeps skip it until then, because it may be an ordinary
+   * short request.
+   */
   isLasting: boolean;
 }
 
 const REFUSAL = '{"error":"node token invalid"}';
-/** Some clients send their Basic password only after this challenge. */
+/** Some clients send their Basic password only after they receive this challenge. */
 const CHALLENGE = 'Basic realm="service"';
 const READ_EVERY_MS = 200;
 const REPORT_EVERY_MS = 1_000;
-/** The largest report that the agent accepts. */
+/** The maximum number of entries that the agent accepts in one usage report. */
 const USES_PER_REPORT = 500;
-/** Bounds the memory for unreported callers while the agent is down. Further callers are counted without a name. */
+/**
+ * The limit on unreported entries, which bounds memory while the agent is down. Beyond it, requests from new callers
+ * are counted by version only, without their address and user agent.
+ */
 const MAX_WAITING_USES = 10_000;
 const USER_AGENT_CHARACTERS = 128;
-/** The longest token that the hub accepts. */
+/** The length of the longest token that the hub (the Rollcall server) accepts. Accepted tokens are padded to it. */
 const TOKEN_CHARACTERS = 4_096;
 
-/** Uses have times on this clock, so that a late report does not change their order. */
+/**
+ * Identifies this process's monotonic clock, `nowUs`, to the agent. Uses are timed on that clock, so that a delayed
+ * report does not change their order.
+ */
 const CLOCK_ID = randomUUID();
 const nowUs = (): number => Math.floor(performance.now() * 1_000);
 
+/** Checks requests against the tokens of one token file, and reports their use to the agent. */
 export class Rollcall {
   readonly #path: string;
   #tokens: Tokens;
   #isFresh = false;
   #readAtMs = 0;
   #canRead = true;
-  /** Not yet reported, by version and caller. */
+  /** The requests that are not yet reported, by version and caller. */
   readonly #uses = new Map<string, Use>();
   /** The entry of `#uses` that was counted last. Saves the lookup for consecutive requests of one caller. */
   #lastUse: Use | undefined;
@@ -105,13 +132,20 @@ export class Rollcall {
   readonly #streams = new Set<Stream>();
   #sweeper: NodeJS.Timeout | undefined;
 
-  /** `directory` is the `path` of the token file in the agent's configuration. Throws if it is missing or invalid. */
+  /**
+   * Reads `tokens.json` in `directory`, which is the `path` of the token file in the agent's configuration. Throws if
+   * the file is missing or invalid.
+   */
   constructor(directory: string) {
     this.#path = `${directory}/tokens.json`;
     this.#tokens = parseTokens(readFileSync(this.#path, 'utf8'), this.#path);
   }
 
-  /** For `node:http`, Express and Connect. Answers 401 unless the request has an accepted token. */
+  /**
+   * Middleware for `node:http`, Express and Connect. If the request has an accepted token, it sets
+   * `request.tokenVersion` and calls `next`. Otherwise it answers 401. A response that stays open is destroyed when its
+   * version is no longer accepted.
+   */
   readonly middleware = (request: IncomingMessage, response: ServerResponse, next: () => void): void => {
     const caller = callerOf(request);
     const version = this.check(credentialOf(request, this.#current()), caller);
@@ -133,14 +167,14 @@ export class Rollcall {
     );
   };
 
-  /** Like `middleware`, for the `upgrade` event of a server: WebSockets. */
+  /** Like `middleware`, but for a server's `upgrade` event, which starts a WebSocket connection. */
   readonly upgrade = (request: IncomingMessage, socket: Duplex, next: () => void): void => {
     const caller = callerOf(request);
     const version = this.check(credentialOf(request, this.#current()), caller);
     if (version === undefined) {
       const challenge = this.#tokens.basicUser === undefined ? '' : `WWW-Authenticate: ${CHALLENGE}\r\n`;
       const headers = `${challenge}Connection: close\r\nContent-Type: application/json\r\nContent-Length: ${REFUSAL.length}`;
-      // Node has removed its own handler, so a reset by the caller would end the process.
+      // Node has removed its own error handler, so a connection reset by the caller would crash the process.
       socket.on('error', () => undefined);
       socket.end(`HTTP/1.1 401 Unauthorized\r\n${headers}\r\n\r\n${REFUSAL}`, () => socket.destroy());
       return;
@@ -151,8 +185,11 @@ export class Rollcall {
   };
 
   /**
-   * Returns the version of an accepted token, or `undefined`. For servers that cannot use `middleware`. `value` is the
-   * value of the header with the token, or the decoded value of the query parameter.
+   * Returns the version of the token in `value` if the token is accepted, and otherwise `undefined`. It is for servers
+   * that cannot use `middleware`. Pass the whole value of the header that carries the token, or the decoded value of
+   * the query parameter.
+   *
+   * Accepted and disabled tokens are reported to the agent as a use. Unknown tokens are not reported.
    */
   check(value: string | null | undefined, caller: Caller): number | undefined {
     const tokens = this.#current();
@@ -166,16 +203,17 @@ export class Rollcall {
   }
 
   /**
-   * For a stream that `check` has accepted, as in gRPC. Reports it as a use, and calls `end` when its version is no longer
-   * accepted. Call the returned function when the stream has ended.
+   * Tracks a long-lived stream, such as a gRPC stream, whose token `check` has accepted. While the stream is open, it
+   * is reported as a use every second. When its version is no longer accepted, `end` is called, and must close the
+   * stream. Call the returned function when the stream has finished.
    */
   watch(version: number, caller: Caller, end: () => void): () => void {
     return this.#watch(version, caller, end, undefined);
   }
 
   /**
-   * The token for requests to others. Call this for each request, because a rotation changes the token. Throws if this
-   * host no longer has the token.
+   * Returns the token to send in outgoing requests. Call this for each request, because a rotation changes the token.
+   * Throws if the agent has withdrawn the token from this host.
    */
   tokenToSend(): string {
     const { toSend } = this.#current();
@@ -183,7 +221,10 @@ export class Rollcall {
     return toSend;
   }
 
-  /** Reads the file at most five times a second. If that fails, the last tokens remain valid. */
+  /**
+   * Returns the current tokens, and rereads the file if the last read was at least 200 ms ago. If the file is
+   * unreadable or invalid, the previous tokens remain valid, and the error is logged once until a read succeeds.
+   */
   #current(): Tokens {
     if (this.#isFresh) return this.#tokens;
     // A timer is cheaper than reading the clock for each request.
@@ -203,7 +244,10 @@ export class Rollcall {
     return this.#tokens;
   }
 
-  /** For a token that would be refused. A long synchronous handler can have delayed the timer of `#current`. */
+  /**
+   * Gives a token that is about to be rejected a second chance: rereads the file if a read is due, and returns the
+   * token's version if it is now accepted. A long synchronous handler may have delayed the timer of `#current`.
+   */
   #findInNewer(token: string): number | undefined {
     const before = this.#tokens;
     if (performance.now() - this.#readAtMs >= READ_EVERY_MS) this.#isFresh = false;
@@ -217,6 +261,10 @@ export class Rollcall {
     return () => void this.#streams.delete(stream);
   }
 
+  /**
+   * Runs once a second while streams are open. Counts each long-lived stream as a use, and closes the streams whose
+   * version is no longer accepted.
+   */
   #sweep(): void {
     this.#isFresh = false;
     const { accepted } = this.#current();
@@ -230,7 +278,7 @@ export class Rollcall {
         try {
           stream.end();
         } catch (error) {
-          // An exception in a timer would end the service.
+          // An uncaught exception in a timer would crash the service.
           process.emitWarning(`rollcall: cannot end a stream: ${String(error)}`);
         }
       }
@@ -247,6 +295,7 @@ export class Rollcall {
     this.#count({ version, source, userAgent, count: 1, firstUs: atUs, lastUs: atUs });
   }
 
+  /** Merges requests into the unreported uses, and starts reporting if it is not running. */
   #count({ version, source, userAgent, count, firstUs, lastUs }: Use): void {
     let use = this.#lastUse;
     if (use?.version !== version || use.source !== source || use.userAgent !== userAgent) {
@@ -259,6 +308,7 @@ export class Rollcall {
     if (!this.#isReporting) void this.#report();
   }
 
+  /** Returns the entry of `#uses` for a caller, and creates it if necessary, subject to `MAX_WAITING_USES`. */
   #useOf(version: number, source: string, userAgent: string): Use {
     const key = `${version} ${source} ${userAgent}`;
     const known = this.#uses.get(key);
@@ -270,7 +320,10 @@ export class Rollcall {
     return use;
   }
 
-  /** Runs until everything is reported. The first use is sent at once, those that follow once a second. */
+  /**
+   * Sends usage reports to the agent until no unreported uses remain. The first report is sent immediately, and later
+   * ones once a second, or without a pause after a full report. A report that fails is retried.
+   */
   async #report(): Promise<void> {
     this.#isReporting = true;
     while (this.#uses.size > 0) {
@@ -287,7 +340,10 @@ export class Rollcall {
   }
 }
 
-/** A repeated parameter is refused, because a proxy might have checked the other value. */
+/**
+ * Returns the value of the header or query parameter that carries the token, or `undefined` if it is missing. A
+ * repeated parameter also yields `undefined`, because a proxy might have checked a different value.
+ */
 function credentialOf(
   { rawHeaders, url = '' }: IncomingMessage,
   { header, queryParameter }: Tokens,
@@ -297,8 +353,12 @@ function credentialOf(
   return values.length === 1 ? values[0] : undefined;
 }
 
+/**
+ * Extracts the token from the value of the header or query parameter. It returns `undefined` if an Authorization header
+ * has the wrong scheme or the wrong Basic user.
+ */
 function tokenIn(value: string, { isBearer, basicUser, queryParameter }: Tokens): string | undefined {
-  // A token has no spaces, so each was a + that the caller did not escape.
+  // Tokens contain no spaces, so each space is a + that the caller did not escape and URL decoding replaced.
   if (queryParameter !== undefined) return value.replaceAll(' ', '+');
   if (basicUser === undefined) return isBearer ? /^bearer +(.+)$/i.exec(value)?.[1] : value;
   const encoded = /^basic +(.+)$/i.exec(value)?.[1] ?? '';
@@ -309,8 +369,11 @@ function tokenIn(value: string, { isBearer, basicUser, queryParameter }: Tokens)
 }
 
 /**
- * Compares every character that the caller sent with every accepted token. Those are padded, so the duration reveals neither
- * their length nor which one matched. `timingSafeEqual` would need a new buffer for each request.
+ * Returns the version of an accepted token, or `undefined` for any other token.
+ *
+ * Every character that the caller sent is compared with every accepted token. The accepted tokens are padded to a fixed
+ * length, so the time taken reveals neither their length nor which one matched. `timingSafeEqual` is not used, because
+ * it would need a new buffer for each request.
  */
 function findAccepted({ accepted }: Tokens, token: string): number | undefined {
   let found: number | undefined;
@@ -346,7 +409,7 @@ function parseTokens(text: string, path: string): Tokens {
       trustedProxies: parseNetworks(trustedProxies),
     };
   } catch {
-    // The original error could contain a part of a token.
+    // The original error is dropped, because its message could contain part of a token.
     throw new Error(`${path} has no valid tokens`);
   }
 }
@@ -370,8 +433,8 @@ function callerOf({ rawHeaders, socket }: IncomingMessage): Caller {
 }
 
 /**
- * All values of a header. `request.headers` takes longer, and has only the first of two Authorization headers, while a
- * proxy might have checked the second.
+ * Returns all values of a header, joined with commas, or `undefined` if it is missing. `request.headers` is slower, and
+ * keeps only the first of two Authorization headers, although a proxy might have checked the second.
  */
 function headerOf(rawHeaders: readonly string[], name: string): string | undefined {
   let all: string | undefined;
@@ -383,9 +446,13 @@ function headerOf(rawHeaders: readonly string[], name: string): string | undefin
   return all;
 }
 
-/** Every proxy appends the address of its client. So the caller is the last address that is not a trusted proxy. */
+/**
+ * Returns the IP address of the caller. Each proxy appends its client's address to X-Forwarded-For, so the search
+ * starts at the connection's address and moves backward through that header. It stops at the first address that is not
+ * a trusted proxy, or before an entry that is not a valid address.
+ */
 function sourceOf({ address, forwardedFor }: Caller, trustedProxies: BlockList): string {
-  // A connection through a Unix socket has no address.
+  // A connection through a Unix socket has no IP address, so it is reported as local.
   let source = address || '127.0.0.1';
   for (const entry of forwardedFor?.split(',').reverse() ?? []) {
     // Some proxies add the port: `192.0.2.7:40112` or `[2001:db8::7]:40112`.
@@ -393,7 +460,7 @@ function sourceOf({ address, forwardedFor }: Caller, trustedProxies: BlockList):
     if (isIP(other) === 0 || !trustedProxies.check(source, familyOf(source))) break;
     source = other;
   }
-  // Node writes IPv4 addresses like this if the server also listens on IPv6.
+  // Node adds this prefix to IPv4 addresses if the server also listens on IPv6.
   return source.startsWith('::ffff:') ? source.slice('::ffff:'.length) : source;
 }
 
@@ -401,17 +468,23 @@ function familyOf(address: string): 'ipv4' | 'ipv6' {
   return isIP(address) === 6 ? 'ipv6' : 'ipv4';
 }
 
-/** Returns whether the agent has answered. If not, the uses must be sent again. */
+/**
+ * Sends one usage report to the agent. It returns true if the agent accepted the report, or rejected it permanently
+ * with a 4xx status other than 429. It returns false if the uses must be sent again.
+ */
 async function post(socketPath: string, uses: readonly Use[]): Promise<boolean> {
   const clock = { id: CLOCK_ID, unixMs: Date.now(), nowUs: nowUs() };
   const status = (await sendReport(socketPath, JSON.stringify({ uses, clock, rereadMs: READ_EVERY_MS }))) ?? 500;
-  // The agent would refuse the same report again, and all later uses would wait behind it.
+  // A rejected report is dropped. The agent would reject it again, and all later reports would wait behind it.
   const isRefused = status >= 400 && status < 500 && status !== 429;
   if (isRefused) console.error(`rollcall: the agent refused a report of usage with status ${status}`);
   return status < 300 || isRefused;
 }
 
-/** Returns the status, if one arrives. Node's HTTP client shares code with its server, and using it slows the server down. */
+/**
+ * Posts a report to the agent's socket, and returns the HTTP status, or `undefined` if none arrives. It writes the
+ * request by hand, because Node's HTTP client shares code with the HTTP server, and using the client slows the server.
+ */
 function sendReport(socketPath: string, body: string): Promise<number | undefined> {
   return new Promise((resolve) => {
     let response = '';
