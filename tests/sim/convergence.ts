@@ -1,4 +1,11 @@
-/** Which hosts must converge after faults have stopped, and by when. */
+/**
+ * The liveness check for the master key: which hosts must converge to the hub's state after the faults have stopped,
+ * and by when. `converge` in `run.ts` calls it. `token-convergence.ts` does the same for shared tokens.
+ *
+ * A host authenticates with a bearer, which is a token derived from the master key. If its bearers have expired, it can
+ * *recover*: it proves that it has the private key of its pin (the public key on record at the hub), and receives new
+ * credentials. A host that can do neither needs an operator, so it does not have to converge.
+ */
 import { equalBytes } from '@rollcall/core/bytes';
 import { limits } from '@rollcall/core/limits';
 import { masterOf } from '@rollcall/hub/parts';
@@ -10,10 +17,13 @@ import { referenceHeartbeatKey } from './reference-derivation.ts';
 import { hasPinnedKey, mayRecover, pinOf } from './reference-recovery.ts';
 import type { World } from './world.ts';
 
-/** Batches that a rotation may still need: the canary, all other hosts, and the disable phase. */
+/** The number of stages that a rotation may still need: the canary hosts, all other hosts, and the disable phase. */
 const BATCHES = 3;
 
-/** The longest backoff, the timeouts of pending requests, and three heartbeat intervals per batch. */
+/**
+ * Returns how long the hosts may take to converge. It allows for the longest backoff, the timeouts of pending requests,
+ * and three heartbeat intervals for each of `BATCHES`.
+ */
 export function boundMs(world: World): number {
   const { heartbeatMs, hubTimerLateMs, latencyMs, slowMs } = world.knobs;
   const intervalMs =
@@ -21,7 +31,10 @@ export function boundMs(world: World): number {
   return limits.backoffMaxMs + limits.otherBearerMs + limits.answerTimeoutMs + 3 * BATCHES * intervalMs;
 }
 
-/** Hosts that have their pinned key, can recover or have a bearer that stays valid, and are not ahead of the hub. */
+/**
+ * Returns the machines that must converge. Each is the original machine of an active host, runs its agent, has its
+ * pinned key and is not ahead of the hub. It also either has a bearer that stays valid, or may recover.
+ */
 export function expectedToConverge(world: World): readonly AgentMachine[] {
   return [...world.agents.values()].filter((machine) => machine.name === machine.host && canConverge(world, machine));
 }
@@ -40,9 +53,13 @@ function canConverge(world: World, machine: AgentMachine): boolean {
   return true;
 }
 
+/** The machines that `canConverge` has accepted only because they may recover. */
 const dependsOnRecovery = new WeakSet<AgentMachine>();
 
-/** An agent recovers after the hub has refused its bearer, so it needs one to send. */
+/**
+ * Whether the host can recover without an operator. An agent starts a recovery only after the hub has refused its
+ * bearer, so it needs a bearer to send.
+ */
 function canRecover(world: World, { host, state }: AgentMachine): boolean {
   const { snapshot } = world;
   const current = [...snapshot.masterVersions.values()].find((version) => version.state === 'current');
@@ -52,6 +69,7 @@ function canRecover(world: World, { host, state }: AgentMachine): boolean {
   );
 }
 
+/** Whether the agent has a bearer of this incarnation that stays valid for twice the time allowed for convergence. */
 function hasLastingBearer(world: World, machine: AgentMachine, durable: HeldOnDisk, incarnation: number): boolean {
   const { snapshot } = world;
   const hubNowMs = world.hub.hub?.clock.now() ?? 0;
@@ -63,7 +81,10 @@ function hasLastingBearer(world: World, machine: AgentMachine, durable: HeldOnDi
   });
 }
 
-/** A restored hub may generate a different value for the same version. */
+/**
+ * Whether the agent's key was derived from this master key. Comparing version numbers is not enough, because a restored
+ * hub may generate a different value for the same version.
+ */
 function isOf(
   masterVersion: MasterVersionRow | undefined,
   host: string,
@@ -75,7 +96,10 @@ function isOf(
   );
 }
 
-/** After a restore or a replayed row, a host may have a revision that the hub does not know. It then refuses older ones. */
+/**
+ * Whether the host has an assignment that is newer than the hub's, or differs from it under the same revision. This can
+ * happen after a restore or a replayed row, and the host then refuses the hub's assignment.
+ */
 function isAheadOfHub({ snapshot }: World, machine: AgentMachine): boolean {
   const wanted = snapshot.assignments.get(machine.host);
   const held = machine.state?.durable.assignments.get('master');
@@ -94,21 +118,30 @@ function textOfSets({ accept, send }: { accept: readonly { version: number }[]; 
   return `${JSON.stringify(accept.map(({ version }) => version))} ${send}`;
 }
 
-/** A restored database may list a master key that the hub has disabled since. */
+/**
+ * Whether this master key is missing, or expires by `untilMs` according to the ledger. The database is not enough,
+ * because a restored database may list a master key that the hub has since disabled.
+ */
 function isRetired({ ledger }: World, masterVersion: MasterVersionRow | undefined, untilMs: number): boolean {
   return masterVersion?.master === undefined || ledger.endOf(masterVersion.master) <= untilMs;
 }
 
+/** Whether this version is still valid at `untilMs`, according to the database. */
 function staysLive(masterVersion: MasterVersionRow | undefined, untilMs: number): boolean {
   if (masterVersion?.state === 'current') return true;
   return masterVersion?.state === 'previous' && (masterVersion.verify_until ?? 0) > untilMs;
 }
 
+/** Whether `assertConverged` would pass now. */
 export function isConverged(world: World, expected: readonly AgentMachine[]): boolean {
   const isComplete = expected.every((machine) => whatIsMissing(world, machine) === undefined);
   return isComplete && !isStuckWithoutBlockers(world) && findCacheMismatch(world) === undefined;
 }
 
+/**
+ * Throws a `Violation` of `liveness` if one of the `expected` machines has not converged or a rotation is stuck, and of
+ * `no cached refusals` if the hub's cache differs from its database. Also counts the active hosts that were exempt.
+ */
 export function assertConverged(world: World, expected: readonly AgentMachine[]): void {
   for (const machine of expected) {
     const missing = whatIsMissing(world, machine);
@@ -125,6 +158,7 @@ export function assertConverged(world: World, expected: readonly AgentMachine[])
   if (wrong !== undefined) throw new Violation('no cached refusals', wrong);
 }
 
+/** Returns why this machine did not have to converge, for the count of exemptions. */
 function whyUnexpected(world: World, machine: AgentMachine): string {
   if (machine.state === undefined) return 'not running';
   if (!hasPinnedKey(world, machine)) return 'key not pinned';
@@ -132,7 +166,10 @@ function whyUnexpected(world: World, machine: AgentMachine): string {
   return canConverge(world, machine) ? 'able only later' : 'no lasting bearer';
 }
 
-/** Compares the hub's cache with its database. They must match once the fleet is idle. */
+/**
+ * Describes the first host for which the hub's cache differs from its database, or returns `undefined` if there is
+ * none. The two must match once the fleet is idle.
+ */
 function findCacheMismatch({ hub: { hub }, snapshot, ledger }: World): string | undefined {
   for (const entry of hub?.registry.entries() ?? []) {
     const row = snapshot.hosts.get(entry.id);
@@ -161,7 +198,10 @@ function findCacheMismatch({ hub: { hub }, snapshot, ledger }: World): string | 
   return undefined;
 }
 
-/** Whether a rotation without blockers is still in a phase that should end automatically. */
+/**
+ * Whether the newest rotation is still in `accept` or `switch` although nothing blocks it: it is not paused, and every
+ * host has proven the new version or is removed, evicted or excluded.
+ */
 function isStuckWithoutBlockers({ snapshot }: World): boolean {
   const rotation = snapshot.rotations.at(-1);
   if (rotation === undefined || rotation.paused_because !== null) return false;
@@ -176,8 +216,11 @@ function isStuckWithoutBlockers({ snapshot }: World): boolean {
 }
 
 /**
- * Whether the host needs an operator: it may not recover, and all its versions have expired because an operator excluded
- * it, or set a very short deadline after a leak.
+ * Whether the host needs an operator, and therefore does not have to converge. That is so in three cases:
+ * - A copy of the host or an attacker has replaced its pin.
+ * - The host depended on a recovery, and may no longer recover.
+ * - The host may not recover, and all its versions have expired because an operator excluded it, or set a very short
+ *   deadline after a leak.
  */
 export function isCutOff(world: World, machine: AgentMachine): boolean {
   const { snapshot, hub } = world;
@@ -197,6 +240,7 @@ export function isCutOff(world: World, machine: AgentMachine): boolean {
   return [...held].every((version) => !staysLive(snapshot.masterVersions.get(version), nowMs));
 }
 
+/** Describes why the machine has not converged. Returns `undefined` if it has converged, or no longer has to. */
 function whatIsMissing(world: World, machine: AgentMachine): string | undefined {
   const { snapshot } = world;
   const row = snapshot.hosts.get(machine.host);
@@ -222,11 +266,12 @@ function whatIsMissing(world: World, machine: AgentMachine): string | undefined 
   return undefined;
 }
 
+/** The heartbeat keys in an agent's stored state, one for each version of the master key that it accepts. */
 interface HeldOnDisk {
   readonly held: readonly { readonly version: number; readonly incarnation: number; readonly key: Uint8Array }[];
 }
 
-/** Returns `undefined` if the agent is not running. */
+/** Returns the heartbeat keys that the agent has stored, or `undefined` if the agent is not running. */
 function readDurable(machine: AgentMachine): HeldOnDisk | undefined {
   const durable = machine.state?.durable;
   if (durable === undefined) return undefined;

@@ -1,4 +1,12 @@
-/** The simulator's own record of credentials, approvals and assignments. Checks use it instead of asking the product. */
+/**
+ * The simulator's own record of the hosts' credentials, the operators' approvals and the assignments of the master key.
+ * The checks compare the product with this ledger, so that they do not depend on the product's own account. Unlike the
+ * hub's database, the ledger forgets nothing in a restore. `token-ledger.ts` covers shared tokens.
+ *
+ * A bearer is a host token that is derived from the master key. An incarnation is a counter for each host, and
+ * increasing it invalidates the host's earlier credentials. A pin is the hub's record of a host's public key. Composite
+ * keys are joined with spaces, as in `host fingerprint`. `nowMs` is the scheduler's time, and `hubNowMs` is the hub's.
+ */
 import type { StoreSnapshot } from './machines/store-snapshot.ts';
 import { referenceBearer, referenceHeartbeatKey } from './reference-derivation.ts';
 
@@ -8,6 +16,7 @@ export interface IssuedToken {
   readonly host: string;
 }
 
+/** The inputs from which a genuine bearer was derived. */
 export interface Bearer {
   readonly version: number;
   /** The master key that the bearer is derived from. A restored hub may generate another one for the same version. */
@@ -15,7 +24,7 @@ export interface Bearer {
   readonly incarnation: number;
 }
 
-/** The state of a version in the database, from `sinceMs` on. */
+/** The state that a version of the master key had in the database, from `sinceMs` until the next span. */
 interface MasterVersionSpan {
   readonly sinceMs: number;
   readonly state: 'current' | 'previous' | 'destroyed';
@@ -26,30 +35,36 @@ export class Ledger {
   readonly tokens: IssuedToken[] = [];
   /** `host fingerprint` of keys that an operator approved. */
   readonly approvals = new Set<string>();
-  /** `host fingerprint` of first use that an operator accepted. */
+  /** `host fingerprint` of keys for which an operator accepted trust on first use. */
   readonly firstUses = new Set<string>();
   /** `host fingerprint` of joins with a valid proof that reached the hub. */
   readonly joins = new Set<string>();
   /** `host incarnation version` of heartbeats that arrived with a genuine bearer. */
   readonly sent = new Set<string>();
-  /** `host incarnation version revision`: the revision that such a heartbeat reported. */
+  /** The entries of `sent`, each with the revision that the heartbeat reported: `host incarnation version revision`. */
   readonly claimed = new Set<string>();
-  /** Issued assignments by `host epoch revision`. A revision has more than one only after a restore. */
+  /**
+   * The content (`accept send`) of each issued assignment, by `host epoch revision`. A key has several contents only if
+   * a restored hub has reused the revision.
+   */
   readonly issued = new Map<string, Set<string>>();
-  /** Hosts whose disk was copied, or went back to an earlier state. */
+  /** Hosts whose disk was copied, or was reverted to an earlier state. */
   readonly copied = new Set<string>();
-  /** `host fingerprint attempt` and `host fingerprint next-fingerprint` of proofs from machines that had the key. */
+  /**
+   * The key proofs sent by machines that really had the private key, as `host fingerprint attempt`. A proof that
+   * proposes a new key also adds `host fingerprint next-fingerprint`.
+   */
   readonly keyProofs = new Set<string>();
   /** `host fingerprint` of keys that a proven key rotation has pinned. `hub accept-restore` may pin them again. */
   readonly rotatedTo: Set<string> = new Set();
-  /** Hosts with a replayed row. */
+  /** Hosts for which an attacker has replayed a row, that is, written an older copy back into the database. */
   readonly putBack = new Set<string>();
-  /** Every master key that the database has ever contained. */
+  /** Every master key that the database has ever contained, by `version hex-value`. */
   readonly masters = new Map<string, { readonly version: number; readonly bytes: Uint8Array }>();
   /** By host: the lowest incarnation that is not banned. */
   readonly #lowestIncarnations = new Map<string, number>();
   readonly #highestIncarnations = new Map<string, number>();
-  /** By master key: the earliest deadline that it ever had. */
+  /** The earliest deadline that each master key ever had, by its value in hex. See `endOf`. */
   readonly #ends = new Map<string, number>();
   readonly #spans = new Map<number, MasterVersionSpan[]>();
   /** Until when each host was active; Infinity if it still is. */
@@ -60,9 +75,13 @@ export class Ledger {
   readonly #rotatedKeys = new Map<string, string>();
   /** Until when each incarnation was current, by `host incarnation`. */
   readonly #incarnationUntil = new Map<string, number>();
+  /** Caches the derived bearers. */
   readonly #bearers = new Map<string, string>();
 
-  /** `before` is only given for commits of the hub, so a restored database cannot lift a ban. */
+  /**
+   * Updates the ledger from the current content of the database. Pass the previous snapshot as `before` only for a
+   * commit of the hub, so that a restored database cannot lift a ban.
+   */
   read(snapshot: StoreSnapshot, nowMs: number, before?: StoreSnapshot): void {
     this.#readBans(snapshot, before);
     for (const { version, master, state, verify_until } of snapshot.masterVersions.values()) {
@@ -106,6 +125,10 @@ export class Ledger {
     }
   }
 
+  /**
+   * Records the incarnations and master keys that the hub must reject from now on. Suspending or removing a host bans
+   * its current incarnation, and only resuming a suspended host lifts that ban.
+   */
   #readBans(snapshot: StoreSnapshot, before: StoreSnapshot | undefined): void {
     for (const { id, status, incarnation } of snapshot.hosts.values()) {
       this.#highestIncarnations.set(id, Math.max(incarnation, this.highestIncarnation(id)));
@@ -123,17 +146,23 @@ export class Ledger {
     }
   }
 
-  /** Earlier incarnations are banned, regardless of the database. */
+  /** Returns the host's lowest valid incarnation. Earlier incarnations are banned, whatever the database says. */
   lowestIncarnation(host: string): number {
     return this.#lowestIncarnations.get(host) ?? 1;
   }
 
-  /** The database shows a lower one after an attacker has replayed the host's row. */
+  /**
+   * Returns the highest incarnation that the host ever had. The database shows a lower one after an attacker has
+   * replayed the host's row.
+   */
   highestIncarnation(host: string): number {
     return this.#highestIncarnations.get(host) ?? 1;
   }
 
-  /** The earliest deadline that this master key ever had; Infinity if it had none. */
+  /**
+   * Returns the earliest deadline that this master key ever had, or Infinity if it had none. Returns -Infinity once the
+   * key was destroyed, or was a previous version whose deadline was missing or had passed by the hub's stored time.
+   */
   endOf(master: Uint8Array): number {
     return this.#ends.get(hexOf(master)) ?? Number.POSITIVE_INFINITY;
   }
@@ -163,7 +192,9 @@ export class Ledger {
     return (this.#incarnationUntil.get(`${host} ${incarnation}`) ?? Number.NEGATIVE_INFINITY) >= nowMs - graceMs;
   }
 
-  /** The incarnations that were current within the last `graceMs`. A replica's cache may still have any of them. */
+  /**
+   * Returns the incarnations that were current within the last `graceMs`. A replica's cache may contain any of them.
+   */
   recentIncarnations(host: string, nowMs: number, graceMs: number): number[] {
     return [...this.#incarnationUntil].flatMap(([key, untilMs]) => {
       const [id, incarnation] = key.split(' ');
@@ -171,7 +202,10 @@ export class Ledger {
     });
   }
 
-  /** Finds the bearer of this host that matches the header. */
+  /**
+   * Returns the master key and incarnation from which the bearer in the `authorization` header was derived. Returns
+   * `undefined` if it is not a bearer of `host` for any known master key and any of `incarnations`.
+   */
   identify(host: string, authorization: string | undefined, incarnations: readonly number[]): Bearer | undefined {
     for (const { version, bytes } of this.masters.values()) {
       for (const incarnation of incarnations)
@@ -181,6 +215,7 @@ export class Ledger {
     return undefined;
   }
 
+  /** Returns the bearer for this master key, host and incarnation, derived without the product's code. */
   bearerOf(
     master: { readonly version: number; readonly bytes: Uint8Array },
     host: string,
@@ -203,7 +238,10 @@ function hexOf(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString('hex');
 }
 
-/** Marks the given keys as current, and ends all other current keys at `nowMs`. */
+/**
+ * Sets the end time of each of `keys` to Infinity, which marks it as current. Every other key that was current gets
+ * `nowMs` as its end time.
+ */
 function noteUntil(until: Map<string, number>, keys: readonly string[], nowMs: number): void {
   const currentKeys = new Set(keys);
   for (const [key, untilMs] of until) {

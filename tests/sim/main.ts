@@ -1,7 +1,16 @@
 /**
- * `npm run sim -- [--scenario NAME] [--script NAME] [--seeds N] [--first S] [--workers W] [--counts]`, or `--seed S` for a single
- * run. `--bail` ends a batch at its first failure. `--chosen` runs what CI runs. One run in ten is repeated, and must give
- * the same hash.
+ * The simulator's command line. It runs one scenario (`fleet` by default) with one or more seeds, and exits with status
+ * 1 if a run fails or the batch of runs has tested too little.
+ *
+ * `npm run sim -- [--scenario NAME] [--script NAME] [--seeds N] [--first S] [--workers W] [--counts]`
+ *
+ * - `--script` leads each run through a script, which causes events that are otherwise rare.
+ * - `--counts` prints how often each event occurred.
+ * - `--seed S` performs a single run instead of a batch.
+ * - `--bail` stops a batch at its first failure.
+ * - `--chosen` performs the runs that CI performs.
+ *
+ * In a batch, one run in ten is repeated, and must produce the same trace hash.
  */
 
 import { parseArgs } from 'node:util';
@@ -32,7 +41,7 @@ const { values } = parseArgs({
 
 const TWICE_EVERY = 10;
 const PROGRESS_EVERY = 100;
-/** `--chosen` gives up after this many times the scenario's `minSeeds`. */
+/** `--chosen` runs at most this many times the scenario's `minSeeds` without a script. */
 const SEEDS_PER_MIN_SEED = 3;
 
 const scenario = values.scenario ?? 'fleet';
@@ -42,11 +51,12 @@ const { minSeeds, events = [] } = mustOccur[scenario] ?? {};
 const demands: Demands = { events, ceilings: ceilings[scenario] ?? {} };
 if (values.chosen && minSeeds === undefined)
   throw new Error(`${scenario} is a control that must fail, so it has no chosen runs.`);
-// Each chosen run depends on all earlier ones.
+// `--chosen` uses a single worker, because it selects each run based on the results of all earlier runs.
 const runners = await startRunners(values.chosen || values.seed !== undefined ? 1 : toInteger(values.workers, 1));
 process.exitCode = (await runCommand()) ? 0 : 1;
 for (const runner of runners) runner.close();
 
+/** Performs the runs that the options ask for, and returns whether they have passed. */
 function runCommand(): Promise<boolean> {
   if (values.seed !== undefined) return runOne(toInteger(values.seed, 0));
   return values.chosen ? runChosen() : runSeeds(toInteger(values.first, 0), toInteger(values.seeds ?? '100', 1));
@@ -62,7 +72,10 @@ async function runOne(seed: number): Promise<boolean> {
   return !reports.some(hasFailed);
 }
 
-/** Stops at the first run that fails. */
+/**
+ * Runs the scenario's scripts and then unscripted seeds, until the batch covers what it must or the limits are reached.
+ * Stops at the first run that fails. Returns whether the batch has passed.
+ */
 async function runChosen(): Promise<boolean> {
   const plan = { demands, scripts, mostUnscripted: SEEDS_PER_MIN_SEED * (minSeeds ?? 0) };
   const reports = await runAll((index, done) => {
@@ -79,6 +92,10 @@ async function runChosen(): Promise<boolean> {
   return conclude(reports, [...misses, advice]);
 }
 
+/**
+ * Runs `count` consecutive seeds, and returns whether the batch has passed. The required events and the ceilings on
+ * exemptions apply only to an unscripted batch of at least `minSeeds` runs.
+ */
 async function runSeeds(first: number, count: number): Promise<boolean> {
   const reports = await runAll((index, done) => {
     if (values.bail && done.some(hasFailed)) return undefined;
@@ -92,7 +109,7 @@ async function runSeeds(first: number, count: number): Promise<boolean> {
   return conclude(reports, isJudged ? findGaps(reports, demands) : []);
 }
 
-/** Runs jobs until `jobAt` has none. Prints each failure when it occurs. */
+/** Runs jobs until `jobAt` returns `undefined`, and returns their reports. Prints each failure when it occurs. */
 async function runAll(jobAt: (index: number, done: readonly Report[]) => Job | undefined): Promise<readonly Report[]> {
   const reports: Report[] = [];
   let started = 0;
@@ -123,7 +140,7 @@ function conclude(reports: readonly Report[], gaps: readonly string[]): boolean 
   return failed === 0 && gaps.length === 0;
 }
 
-/** A mistyped number must not give an empty batch that passes. */
+/** Parses an integer of at least `least`, or throws. A mistyped number must not produce an empty batch that passes. */
 function toInteger(text: string, least: number): number {
   if (!/^\d+$/.test(text) || Number(text) < least)
     throw new Error(`Expected an integer from ${least} on, but got "${text}".`);
@@ -141,7 +158,7 @@ function printCounts(reports: readonly Report[]): void {
     console.log(`${String(count).padStart(8)} ${name}`);
 }
 
-/** Shows how reliable a script is. */
+/** Prints each run in which the script gave up or missed an expected event, which shows how reliable the script is. */
 function printMisses(reports: readonly Report[], expected: readonly string[]): void {
   for (const { seed, coverage } of reports) {
     const end = [...coverage.keys()].find((event) => event.startsWith(GAVE_UP));

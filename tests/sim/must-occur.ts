@@ -1,9 +1,15 @@
-/** Events that must occur in the runs of CI, and in any large batch. A fault that never occurs tests nothing. */
+/**
+ * Lists, for each scenario of the simulator, the events that at least one run of a batch must produce. A fault that
+ * never occurs tests nothing, so a batch that misses an event fails with `never occurred`. `main.ts` enforces the lists
+ * for `--chosen`, which CI runs, and for any unscripted batch of at least `minSeeds` runs.
+ *
+ * Each event is the exact text that the simulator passes to `coverage.note`.
+ */
 import { describeFault, PLANNED_FAULTS, STORIES } from './cutovers/plan.ts';
 import { integrations } from './machines/service.ts';
 
 export interface MustOccur {
-  /** Smaller batches may miss rare events by chance. */
+  /** The number of unscripted runs from which `events` is enforced. Smaller batches may miss rare events by chance. */
   readonly minSeeds: number;
   readonly events: readonly string[];
 }
@@ -361,7 +367,7 @@ const withUnits: MustOccur = {
   ],
 };
 
-/** Every scenario but the controls. */
+/** The requirements by scenario name. The control scenarios, which are meant to fail, have no entry. */
 export const mustOccur: Readonly<Record<string, MustOccur>> = {
   fleet: inFleet,
   certificates: withCertificates,

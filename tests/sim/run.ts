@@ -1,4 +1,8 @@
-/** The parts of a run that scenarios share: its start, its steps, and the check that the hosts converge. */
+/**
+ * The parts of a simulator run that the scenarios share. Inside `runIn`, a scenario typically calls `begin` to set up
+ * the hub and its hosts, calls `step` repeatedly while it injects faults, and finally calls `converge`, which stops the
+ * faults and checks that the hosts reach the hub's state.
+ */
 
 import { createSecret, type Hub } from '@rollcall/hub/parts';
 import { heal } from './acts/faults.ts';
@@ -22,11 +26,14 @@ import type { World } from './world.ts';
 
 export interface RunResult {
   readonly seed: string;
+  /** A hash of the run's trace. Two runs of the same seed must have the same hash. */
   readonly hash: string;
   readonly steps: number;
   readonly events: number;
   readonly virtualMs: number;
+  /** How often each event occurred. */
   readonly coverage: ReadonlyMap<string, number>;
+  /** Present if the run failed. Contains the broken rule, the end of the trace, and the run's settings. */
   readonly violation?: {
     readonly rule: string;
     readonly message: string;
@@ -35,12 +42,16 @@ export interface RunResult {
   };
 }
 
+/** A limit in virtual time for waits that have no limit of their own. */
 export const LONGEST_MS = 3 * 3_600_000;
 const MOST_STEPS = 40_000;
-/** Replicas poll the database twice per second. */
+/** The limit of steps is higher with replicas, because they poll the database twice per second. */
 const MOST_STEPS_OF_REPLICAS = 200_000;
 
-/** Runs `story` until it ends or a check fails. */
+/**
+ * Runs `story`, the body of a scenario, until it finishes or a check fails. A `Violation` is returned as part of the
+ * result, and any other error is thrown.
+ */
 export async function runIn(world: World, seed: string, story: () => Promise<void>): Promise<RunResult> {
   let violation: Violation | undefined;
   try {
@@ -65,6 +76,7 @@ export async function runIn(world: World, seed: string, story: () => Promise<voi
   };
 }
 
+/** Starts the hub, and creates the master key, the hosts and any shared tokens. Returns when that is complete. */
 export async function begin(world: World): Promise<void> {
   world.hub.start();
   while (world.hub.hub === undefined) await step(world, LONGEST_MS);
@@ -80,6 +92,10 @@ export async function begin(world: World): Promise<void> {
   while (!hasBegun) await step(world, LONGEST_MS);
 }
 
+/**
+ * Stops all faults, performs the operator commands that the hub needs after a restore or a clock jump, and waits for
+ * the hosts to converge. Throws a `Violation` if the hub does not become ready, or the hosts do not converge in time.
+ */
 export async function converge(world: World): Promise<void> {
   world.record('faults stop');
   heal(world);
@@ -105,7 +121,10 @@ export async function converge(world: World): Promise<void> {
   assertTokensEnded(world, ends, expected);
 }
 
-/** The old master key gets 503 while a leak's deadline has passed only by an unconfirmed clock. That needs an operator. */
+/**
+ * Confirms the hub's time, as an operator would, if the deadline after a leak has passed only according to an
+ * unconfirmed clock. Until then, the hub answers requests with the old master key with status 503.
+ */
 async function settleLeakDeadline(world: World): Promise<void> {
   const isUndecided = ({ hub: { hub } }: World) => {
     const rotation = hub?.secrets.rotation('master');
@@ -117,6 +136,7 @@ async function settleLeakDeadline(world: World): Promise<void> {
   while (world.scheduler.nowMs < untilMs && isUndecided(world)) await step(world, untilMs);
 }
 
+/** Rotates the hub's own keys, as an operator would, if a restore has brought back keys that were already replaced. */
 async function replaceRestoredKeys(world: World): Promise<void> {
   const isOutdated = () => world.hub.hub !== undefined && world.hubKeys.isOutdated(world.hub.hub);
   while (isOutdated()) {
@@ -127,6 +147,11 @@ async function replaceRestoredKeys(world: World): Promise<void> {
   }
 }
 
+/**
+ * Runs one step of the scheduler and the checks that follow it. If nothing is due by `untilMs`, time only advances to
+ * `untilMs`. Throws a `Violation` if a check has failed, if the product has used real time or randomness, or if the run
+ * has exceeded its limit of steps.
+ */
 export async function step(world: World, untilMs: number): Promise<void> {
   await world.scheduler.step(untilMs);
   world.afterStep();
@@ -137,7 +162,7 @@ export async function step(world: World, untilMs: number): Promise<void> {
   if (world.scheduler.steps > mostSteps) throw new Violation('simulator', 'the run does not end');
 }
 
-/** Calls `act` at random intervals with this mean, until faults stop. */
+/** Calls `act` at random, exponentially distributed intervals with the mean `meanMs()`, until the faults stop. */
 export function repeat(world: World, what: string, meanMs: () => number, act: () => void): void {
   const next = () =>
     world.scheduler.after(-Math.log(1 - world.dice.next()) * meanMs(), what, () => {
@@ -148,7 +173,7 @@ export function repeat(world: World, what: string, meanMs: () => number, act: ()
   next();
 }
 
-/** `repeat` with a constant mean. */
+/** Like `repeat`, but with a constant mean interval. */
 export function every(world: World, meanMs: number, what: string, act: (world: World) => void): void {
   repeat(
     world,

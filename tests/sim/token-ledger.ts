@@ -1,4 +1,12 @@
-/** The simulator's own record of shared tokens: assignments, uses, reports and probes. */
+/**
+ * The simulator's own record of shared tokens: their values, assignments and deadlines, the calls that used them, the
+ * agents' usage reports, and the results of probes (test requests to a verifier). `World` updates it after each commit,
+ * and the checks compare the product with it.
+ *
+ * It also decides which hosts are *covered* by the containment guarantee, under which verifiers accept every version
+ * that callers send. An assignment tells a host which versions to accept and to send. Composite keys are joined with
+ * spaces, as in `secret host`.
+ */
 import { type Exemptions, hasApplied } from './exemptions.ts';
 import { LostHistory } from './lost-history.ts';
 import type { AgentMachine } from './machines/agent-machine.ts';
@@ -8,6 +16,7 @@ import { reopenedIn } from './reference-phases.ts';
 /** The name of the hub as a verifier. */
 export const HUB = 'hub';
 
+/** Identifies one version of a shared token. */
 export interface KnownValue {
   readonly secret: string;
   readonly version: number;
@@ -17,7 +26,9 @@ export interface KnownValue {
 export interface Report {
   readonly instance: string;
   readonly seq: number;
+  /** When the agent sent the heartbeat, in the scheduler's time. */
   readonly sentMs: number;
+  /** When the heartbeat arrived at the hub, in the scheduler's time. */
   readonly takenMs: number;
 }
 
@@ -27,28 +38,38 @@ interface Fleet {
   readonly exemptions: Exemptions;
 }
 
+/** The number of reports that are kept for each host. */
 const KEPT = 24;
 
 export class TokenLedger {
   /** Every token value of the run, by its text. */
   readonly values = new Map<string, KnownValue>();
-  /** `secret host` for hosts that the containment guarantee covers: they have applied an assignment and still take part. */
+  /**
+   * `secret host` for each host that the containment guarantee covers. Such a host has applied an assignment of the
+   * secret, and is still a participant.
+   */
   readonly covered = new Set<string>();
-  /** Issued assignments by `secret host epoch revision`. A revision has more than one only after a restore. */
+  /**
+   * The content (`accept send`) of each issued assignment, by `secret host epoch revision`. A key has several contents
+   * only if a restored hub has reused the revision.
+   */
   readonly issued = new Map<string, Set<string>>();
-  /** By rotation: the deadline of the old version, and when it was stored. */
+  /** By rotation id: the old version, its deadline in the hub's time, and when that deadline was stored. */
   readonly ends = new Map<string, KnownValue & { readonly deadlineMs: number; readonly sinceMs: number }>();
   /** `secret version` for versions past their deadline. */
   readonly #ended = new Set<string>();
   /** The ids of rotations that have reached the phase `disable`, even if a restore has undone that. */
   readonly reachedDisable = new Set<string>();
-  /** By `secret version`: when a handover gave an expiry to the new version of a running rotation. */
+  /**
+   * By `secret version`: when the new version of a running rotation received an expiry, because another rotation took
+   * over from that rotation.
+   */
   readonly handedOverAtMs: Map<string, number> = new Map();
-  /** By `secret version`: the expiry of the last `secret enable`, and when it left the database. */
+  /** By `secret version`: the expiry that the last `secret enable` set, and when the database stopped containing it. */
   readonly #enables = new Map<string, { readonly untilMs: number; readonly removedMs: number }>();
   /** How far the hub's wall clock was set forward, and when. */
   readonly hubJumps: { readonly atMs: number; readonly byMs: number }[] = [];
-  /** Returns `undefined` while the hub is down. */
+  /** Returns the hub's time, or `undefined` while the hub is down. */
   hubNow: () => number | undefined = () => undefined;
   /** The times of accepted calls, by `verifier secret version`. */
   readonly #uses = new Map<string, number[]>();
@@ -59,12 +80,17 @@ export class TokenLedger {
   /** When each rotation (by id) and each assignment (by `secret host epoch revision`) was stored. */
   readonly #began = new Map<string, number>();
 
+  /** The assignments that restores have removed from the database. */
   readonly lost: LostHistory = new LostHistory();
   /** The values that the hub has disabled. Its trust record keeps them disabled after a restore. */
   readonly revoked: Set<string> = new Set();
   /** Why a host is not covered, by `secret host`. */
   readonly #uncovered = new Map<string, string>();
 
+  /**
+   * Records that the database was restored to `snapshot`. The covered hosts of a secret become `lost.peers`, which must
+   * keep accepting each other, unless one of them still uses an assignment that an earlier restore has lost.
+   */
   restore(snapshot: StoreSnapshot, agents: ReadonlyMap<string, AgentMachine>): void {
     const unsettled = new Set<string>();
     for (const key of this.covered) {
@@ -75,7 +101,10 @@ export class TokenLedger {
     this.lost.restore(snapshot);
   }
 
-  /** `before` is only given for commits of the hub. */
+  /**
+   * Updates the ledger from the current content of the database. Pass the previous snapshot as `before` only for a
+   * commit of the hub, so that a restored database does not change `revoked`.
+   */
   read(snapshot: StoreSnapshot, nowMs: number, before?: StoreSnapshot): void {
     this.lost.read(snapshot);
     if (before !== undefined) this.#readRevoked(snapshot, before);
@@ -99,7 +128,11 @@ export class TokenLedger {
     }
   }
 
-  /** Decides which hosts the containment guarantee covers. */
+  /**
+   * Updates `covered`. A host becomes covered once it has applied or acknowledged its current assignment, unless a
+   * restore has made that assignment outdated. It stops being covered when it no longer takes part in the secret, when
+   * it is behind after an exclusion or a deadline, or while `exemptions` lists it.
+   */
   cover({ snapshot, agents, exemptions }: Fleet, before?: StoreSnapshot): void {
     for (const [key, row] of snapshot.tokenAssignments) {
       const isReached = row.acked_revision === row.revision || hasApplied(agents.get(row.host), row.secret, row);
@@ -124,7 +157,10 @@ export class TokenLedger {
       if (rotation.deadline !== null && !isOver(rotation)) this.lost.overwrite(rotation.secret);
   }
 
-  /** Whether the host has a lost assignment, and the restored hub has issued none to any host, which could leave it behind. */
+  /**
+   * Whether the host uses an assignment that a restore has lost, and the restored hub has not yet issued an assignment
+   * of this secret to any host. Such a new assignment could leave this host behind.
+   */
   #isAheadOfAll({ tokenAssignments }: StoreSnapshot, secret: string, machine: AgentMachine | undefined): boolean {
     return (
       machine !== undefined &&
@@ -133,16 +169,22 @@ export class TokenLedger {
     );
   }
 
+  /** Removes `key` (`secret host`) from the covered hosts, and records why. */
   uncover(key: string, cause: string): void {
     this.covered.delete(key);
     this.lost.peers.delete(key);
     this.#uncovered.set(key, cause);
   }
 
+  /** Returns why the host is not covered (`unproven` if it never was), or `undefined` if it is covered. */
   whyUncovered(secret: string, host: string): string | undefined {
     return this.isCovered(secret, host) ? undefined : (this.#uncovered.get(`${secret} ${host}`) ?? 'unproven');
   }
 
+  /**
+   * Adds the values that this commit disables, withdraws or destroys to `revoked`. Removes those that it makes valid
+   * again, by `secret enable` or by a rollback after the phase `disable`.
+   */
   #readRevoked(snapshot: StoreSnapshot, before: StoreSnapshot): void {
     for (const [key, { secret, version, state, enabled_until: untilMs, text: value }] of snapshot.tokenVersions) {
       const former = before.tokenVersions.get(key);
@@ -157,6 +199,7 @@ export class TokenLedger {
     }
   }
 
+  /** Updates `reachedDisable` and `#enables`. */
   #readDisabled({ tokenRotations, tokenVersions }: StoreSnapshot, nowMs: number): void {
     for (const { id, phase } of tokenRotations.values())
       if (phase === 'disable' || phase === 'done') this.reachedDisable.add(id);
@@ -173,7 +216,10 @@ export class TokenLedger {
     return last !== undefined && hubNowMs < last.untilMs && last.removedMs >= sinceMs;
   }
 
-  /** After a deadline, hosts that are behind are no longer covered, as callers or as verifiers. */
+  /**
+   * Whether the old version of the secret's newest rotation has passed its deadline. From then on, hosts that are
+   * behind are no longer covered, as callers or as verifiers.
+   */
   #isPastEnd(snapshot: StoreSnapshot, secret: string): boolean {
     const rotation = snapshot.tokenRotations.get(secret);
     return (
@@ -185,39 +231,51 @@ export class TokenLedger {
     return this.covered.has(`${secret} ${host}`);
   }
 
+  /** Whether the version has passed its deadline by the hub's clock. Once `true`, the result stays `true`. */
   hasEnded({ secret, version }: KnownValue): boolean {
     const nowMs = this.hubNow() ?? Number.NEGATIVE_INFINITY;
     for (const end of this.ends.values()) if (nowMs >= end.deadlineMs) this.#ended.add(`${end.secret} ${end.version}`);
     return this.#ended.has(`${secret} ${version}`);
   }
 
+  /** Returns the total by which the hub's wall clock was set forward since `sinceMs`. */
   hubJumpsMs(sinceMs: number): number {
     return this.hubJumps.reduce((sum, { atMs, byMs }) => (atMs >= sinceMs ? sum + byMs : sum), 0);
   }
 
+  /** Records that `verifier` accepted a call with this version. */
   noteUse(verifier: string, { secret, version }: KnownValue, nowMs: number): void {
     append(this.#uses, `${verifier} ${secret} ${version}`, nowMs);
   }
 
+  /** Returns the times at which `verifier` accepted a call with this version, oldest first. */
   uses(verifier: string, secret: string, version: number): readonly number[] {
     return this.#uses.get(`${verifier} ${secret} ${version}`) ?? [];
   }
 
+  /** Records a usage report that the hub has accepted from `host`. */
   noteReport(host: string, report: Report): void {
     const reports = append(this.#reports, host, report);
     if (reports.length > KEPT) reports.shift();
   }
 
+  /** Records the time that `lastSent` returns. */
   noteSent(host: string, sentMs: number): void {
     this.#sent.set(host, sentMs);
   }
 
-  /** When the host sent its last heartbeat. The hub may have counted it even if no response arrived. */
+  /**
+   * Returns when the host sent its last heartbeat, or `undefined` if none is recorded. The hub may have counted that
+   * heartbeat even if no response arrived.
+   */
   lastSent(host: string): number | undefined {
     return this.#sent.get(host);
   }
 
-  /** The reports that the hub may rely on at this time: the newest one, and older ones that arrived after it. */
+  /**
+   * Returns the host's reports on which the hub may rely at `nowMs`: the most recently sent report that has arrived,
+   * followed by any older reports that arrived after it.
+   */
   reportsAt(host: string, nowMs: number): readonly Report[] {
     const all = (this.#reports.get(host) ?? []).filter(({ takenMs }) => takenMs <= nowMs);
     let newest: Report | undefined;
@@ -232,6 +290,7 @@ export class TokenLedger {
     return newest === undefined ? [] : [newest, ...after];
   }
 
+  /** Records the result of a probe of `participant`. `what` is the version sent, or `random` for an invalid token. */
   noteAsked(secret: string, participant: string, what: number | 'random', isAccepted: boolean, nowMs: number): void {
     this.#asked.set(`${secret} ${participant} ${what} ${isAccepted}`, nowMs);
   }
@@ -254,17 +313,21 @@ function keyOfRevision({ secret, host, epoch, revision }: TokenAssignmentRow): s
   return `${secret} ${host} ${epoch} ${revision}`;
 }
 
-/** The token that programs on this host send. */
+/** Returns the token that programs on this machine send, or `undefined` if they have none for this secret. */
 export function tokenToSend(machine: AgentMachine | undefined, secret: string): string | undefined {
   return machine?.tokensToSend.get(secret);
 }
 
+/** Whether the host is a participant of the secret, either by name or through the wildcard `*`. */
 export function holds(snapshot: StoreSnapshot, secret: string, host: string): boolean {
   const participants = snapshot.participants.get(secret);
   return participants !== undefined && (participants.has(host) || participants.has('*'));
 }
 
-/** An excluded host is exempt only while it lacks its current assignment. */
+/**
+ * Returns why the guarantee no longer applies to this host, or `undefined` if it still applies. An excluded host is
+ * exempt only while it lacks its current assignment.
+ */
 function whyReleased(snapshot: StoreSnapshot, secret: string, host: string, isCurrent: boolean): string | undefined {
   const status = snapshot.hosts.get(host)?.status;
   if (status === undefined || status === 'removed' || status === 'evicted' || !holds(snapshot, secret, host))

@@ -1,4 +1,11 @@
-/** The state of one run: machines, network and ledgers. Passes every event to the checks. */
+/**
+ * The complete state of one simulator run: the scheduler, the hub's replicas and their database, the agents' machines,
+ * the network, and the ledgers (the simulator's own records of what has happened).
+ *
+ * Each scenario creates one `World` and acts on it. The world connects the machines to the injected faults, and passes
+ * every event, such as a commit, a request or a log line, to the checks in `checks`. A check that finds a broken
+ * guarantee throws a `Violation`, which the world stores until `step` in `run.ts` fails the run with it.
+ */
 
 import type { AgentState } from '@rollcall/agent';
 import { isRollcallError } from '@rollcall/core/errors';
@@ -40,19 +47,24 @@ import {
 import { askOf, tokensOfAgent } from './token-wiring.ts';
 import type { TokenWorld } from './token-world.ts';
 
-/** Operations of the hub that need room on its disk. */
+/** Matches the hub's operations that fail when its disk is full: SQL writes, and writing the trust record. */
 const WRITES = /^(?:insert|update|delete|create|alter|drop|writes) /;
 
 const REPLICAS = ['hub-a', 'hub-b'];
 const urlOf = (replica: string) => `https://${replica}:7443`;
 
 export class World {
+  /** The offset that `setHubAhead` has currently applied to the hub's wall clock. */
   #hubAheadMs = 0;
+  /** The small forward jumps of the hub's wall clock that `noteStep` has recorded. */
   readonly #steps: { readonly atMs: number; readonly byMs: number }[] = [];
+  /** The run's seeded source of randomness. */
   readonly dice: Dice;
+  /** The run's settings, such as the number of hosts and the fault rates. */
   readonly knobs: Knobs;
   readonly initialHub: InitialHub;
   readonly trace = new Trace();
+  /** Counts the events of the run, so that a batch of runs can show what it has tested. */
   readonly coverage = new Coverage();
   readonly ledger = new Ledger();
   readonly exemptions: Exemptions = new Exemptions();
@@ -61,27 +73,34 @@ export class World {
   readonly hubKeys: HubKeyHistory = new HubKeyHistory();
   readonly network: Network;
   readonly database: DatabaseServer;
+  /** The hub's machines: two if `knobs.routing` is set, and otherwise one. */
   readonly replicas: readonly HubMachine[];
   /** The replica that operators and faults act on. */
   selected: HubMachine;
+  /** The agents' machines, by machine name. A host's own machine has the name of the host, and a copy does not. */
   readonly agents = new Map<string, AgentMachine>();
-  /** Only in a run that has shared tokens. */
+  /** The state of the shared tokens, or `undefined` in a run without shared tokens. */
   readonly tokens: TokenWorld | undefined;
+  /** The database and disk faults that are currently active. */
   readonly broken: Broken = { store: undefined, isHubDiskFull: false, fullDisks: new Set(), badDisks: new Map() };
+  /** The committed content of the hub's database. It is read again after each commit. */
   snapshot: StoreSnapshot = emptySnapshot;
   checks: readonly Check[] = checks;
+  /** Becomes `true` when the run stops injecting faults and starts to wait for the hosts to converge. */
   faultsStopped = false;
   /** Replaces the usual limit of steps, after which a run counts as endless. */
   mostSteps: number | undefined;
-  /** Set by a restore or a failover. */
+  /** Whether a restore or a database failover may have discarded committed rows. */
   hasLostRecords = false;
-  /** An earlier image of the hub's database. */
+  /** An earlier image of the hub's database, which a fault can restore later. */
   backup: Uint8Array | undefined;
-  /** By machine: its disk as it was some time ago. */
+  /** An earlier copy of each machine's files, by machine name, to which a fault can revert the machine. */
   readonly keptDisks = new Map<string, ReadonlyMap<string, Uint8Array>>();
-  /** Rows of tables as an attacker saw them some time ago. */
+  /** The rows that an attacker has copied from each table, in order to write them back later. */
   readonly keptRows = new Map<TrustedTable, readonly RawRow[]>();
+  /** When the current outage of the database began, or `undefined` if there is no outage. */
   storeDownSinceMs: number | undefined;
+  /** When a fault last disturbed the hub's access to its database or its trust record. */
   storeFailedAtMs = Number.NEGATIVE_INFINITY;
   /** The first violation. It is stored instead of thrown, because product code could catch it. */
   violation: Violation | undefined;
@@ -112,24 +131,28 @@ export class World {
     this.onCommit();
   }
 
-  /** The replica whose task is running, or else the selected one. So a check judges each replica by its own clock. */
+  /**
+   * The replica whose task is running, or otherwise the selected replica. A check therefore evaluates each replica by
+   * that replica's own clock.
+   */
   get hub(): HubMachine {
     const process = this.scheduler.current?.process;
     return this.replicas.find((replica) => replica.process === process) ?? this.selected;
   }
 
-  /** Selects the named replica, or a random one. */
+  /** Selects and returns the replica called `name`, or a random replica if none has that name. */
   select(name?: string): HubMachine {
     if (this.replicas.length === 1) return this.selected;
     this.selected = this.replicas.find((replica) => replica.name === name) ?? this.dice.pick(this.replicas);
     return this.selected;
   }
 
+  /** Adds a line to the trace, which is printed if the run fails. */
   record(line: string): void {
     this.trace.record(this.scheduler.nowMs, line);
   }
 
-  /** Adds a machine without starting its agent. */
+  /** Adds and returns a machine called `name`, whose agent identifies itself as `host`. Does not start the agent. */
   addMachine(name: string, host: string, disk = new Disk()): AgentMachine {
     const machine = new AgentMachine(
       {
@@ -175,7 +198,7 @@ export class World {
     return machine;
   }
 
-  /** Kills the hub and restores its database from a backup. */
+  /** Kills every replica and replaces the database with the backup `image`. Does not start the replicas again. */
   restore(image: Uint8Array): void {
     this.hasLostRecords = true;
     for (const replica of this.replicas) replica.crash();
@@ -185,7 +208,10 @@ export class World {
     this.readAgain();
   }
 
-  /** Reads the database without running the checks, after a change that the hub did not make. */
+  /**
+   * Updates `snapshot` and the ledgers without running the checks. Call it after a database change that the hub did not
+   * make.
+   */
   readAgain(): void {
     this.snapshot = this.#readSnapshot();
     this.#readLedgers();
@@ -197,6 +223,7 @@ export class World {
     this.tokens?.ledger.cover(this, before);
   }
 
+  /** Updates `snapshot` and the ledgers after the hub has committed a change, and shows the change to the checks. */
   onCommit(): void {
     const before = this.snapshot;
     this.snapshot = this.#readSnapshot();
@@ -205,42 +232,50 @@ export class World {
       this.#examine(() => check.onCommit?.(this, before, this.snapshot, this.scheduler.current));
   }
 
+  /** Tells the checks that a caller's request to a verifier was answered with the HTTP status `status`. */
   onCalled(call: Call, status: number): void {
     this.trace.mix(`${call.caller.name} ${call.verifier} ${status}`);
     for (const check of this.checks) this.#examine(() => check.onCalled?.(this, call, status));
     this.coverage.note(`a caller got status ${status}`);
   }
 
-  /** Sets the hub's wall clock ahead by `ms`. Zero corrects it again. */
+  /** Sets the hub's wall clock ahead by `ms`, replacing the offset of an earlier call. Zero removes the offset. */
   setHubAhead(ms: number): void {
     this.hub.clock.step(ms - this.#hubAheadMs);
     this.#hubAheadMs = ms;
   }
 
-  /** The wall clock of the hub was set forward by a little. */
+  /**
+   * Records that the hub's wall clock was set forward by `byMs`. At most `limits.clockJumpMs` is counted, because the
+   * hub needs a confirmation for a larger jump.
+   */
   noteStep(byMs: number): void {
     this.#steps.push({ atMs: this.scheduler.nowMs, byMs: Math.min(byMs, limits.clockJumpMs) });
   }
 
-  /** How far the hub's time may have jumped since then without confirmation. */
+  /** Returns how far the hub's time may have jumped forward since `sinceMs` without needing a confirmation. */
   smallStepsMs(sinceMs: number): number {
     return this.#steps.reduce((sum, { atMs, byMs }) => (atMs >= sinceMs ? sum + byMs : sum), 0);
   }
 
+  /** How long the hub may currently keep accepting requests from its cache after the database has changed. */
   get cacheAgeMs(): number {
     return cacheAgeMs(this);
   }
 
+  /** Runs the checks that apply after each step of the scheduler. */
   afterStep(): void {
     for (const { onEveryStep } of this.checks) if (onEveryStep !== undefined) this.#examine(() => onEveryStep(this));
     for (const { hub } of this.replicas)
       if (hub !== undefined) for (const check of this.checks) this.#examine(() => check.onStep?.(this, hub));
   }
 
+  /** Makes the run fail at the end of the current step. Only the first violation is kept. */
   fail(violation: Violation): void {
     this.violation ??= violation;
   }
 
+  /** Runs a check, and stores what it throws as the run's violation. Any other error counts as a simulator bug. */
   #examine(check: () => void): void {
     try {
       check();
@@ -282,6 +317,10 @@ export class World {
     });
   }
 
+  /**
+   * Creates a clock whose rate is off by up to 0.1%, and whose timers fire up to `lateMs` late. With
+   * `knobs.wrongClocks`, its wall time is also wrong by up to an hour.
+   */
   #makeClock(lateMs: number): MachineClock {
     const { dice, knobs } = this;
     const rate = 1 + (dice.next() - 0.5) * 2e-3;
@@ -293,11 +332,13 @@ export class World {
     });
   }
 
+  /** Returns a random delay for one database or disk operation, which is usually zero. */
   #delayMs(): number {
     const { dice, knobs } = this;
     return !this.faultsStopped && knobs.slow > 0 && dice.chance(knobs.slow) ? dice.below(knobs.slowMs) : 0;
   }
 
+  /** Returns the error code with which this operation of the hub fails, or `undefined` if it succeeds. */
   #storeFails(operation: string): string | undefined {
     const isFull = this.broken.isHubDiskFull && WRITES.test(operation);
     if (isFull) this.coverage.note('the full disk of the hub rejected a write');
@@ -306,6 +347,7 @@ export class World {
     return code;
   }
 
+  /** Returns the error code with which this disk operation of an agent fails, or `undefined` if it succeeds. */
   #diskFails(machine: string, operation: DiskOperation): string | undefined {
     if (this.broken.fullDisks.has(machine) && (operation === 'write' || operation === 'create')) {
       this.coverage.note('a full disk rejected a write');
@@ -330,6 +372,7 @@ export class World {
     for (const check of this.checks) this.#examine(() => check.onAgentState?.(this, machine, state));
   }
 
+  /** Handles an agent that has exited with an error. Anything but a `RollcallError` fails the run. */
   #agentEnded(machine: AgentMachine, error: unknown): void {
     if (!isRollcallError(error)) {
       this.fail(new Violation('agent', `${machine.name} crashed: ${String((error as Error).stack)}`));
@@ -340,6 +383,10 @@ export class World {
     this.coverage.note(`an agent ended: ${error.code}`);
   }
 
+  /**
+   * Delivers a request to the replica that it addresses, or to a random replica, and passes the outcome to `reply`. If
+   * that replica is listening, the checks see both the request and its response.
+   */
   receive(request: Request, reply: (outcome: Outcome) => void): void {
     const host = request.headers['x-rollcall-host'] ?? claimedHost(request);
     const { hub } = this.select(request.to);
@@ -375,7 +422,8 @@ export class World {
     this.trace.mix(`${handling.request.from} ${handling.request.path} ${answer.status}`);
     for (const check of this.checks) this.#examine(() => check.onAnswered?.(this, handling, answer));
     this.coverage.note(`${handling.request.path} ${answer.status}`);
-    // Every fault has its own error. A route that always crashes would otherwise pass as a host that never joined.
+    // No injected fault may cause status 500, because each has a specific error. Without this rule, a route that always
+    // crashes would only look like a host that never joined, and the run would pass.
     if (answer.status === 500) this.fail(new Violation('task', `${handling.request.path} answered 500`));
   }
 
@@ -384,6 +432,7 @@ export class World {
     this.fail(error instanceof Violation ? error : new Violation('task', what));
   }
 
+  /** Returns a logger that prints nothing, and passes every line to the checks. */
   #log(source: string): Log {
     const line = (level: string) => (message: string, fields?: LogFields) => {
       const text = `${source} ${level} ${message} ${JSON.stringify(fields ?? {})}`;

@@ -1,6 +1,9 @@
 /**
- * A deterministic scheduler. Every await of the database, a file, the network or a clock parks here. Each step resumes
- * one parked task, chosen by the seed, and runs it until it parks again. A crash drops all parked tasks of a process.
+ * The simulator's deterministic scheduler, which also keeps the virtual time.
+ *
+ * Whenever a task awaits the database, a file, the network or a clock, it is suspended ("parked") here. Each step
+ * resumes one parked task that is due, chosen by the seed, and runs it until it parks again. The same seed therefore
+ * always produces the same interleaving. A crash discards all parked tasks of a process, so it can occur at any await.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Dice } from './dice.ts';
@@ -12,6 +15,7 @@ export interface Task {
   readonly name: string;
   /** The host that the request claims to come from; `undefined` for operators and jobs. */
   readonly host: string | undefined;
+  /** The number of this task's waits that are currently parked. */
   parked: number;
   hasEnded: boolean;
 }
@@ -25,10 +29,10 @@ export interface Waiting {
 interface Parked {
   readonly task: Task | undefined;
   readonly what: string;
-  /** Infinity: only `wake` ends it. */
+  /** When the wait is over. With Infinity, it lasts until `wake` is called. */
   dueMs: number;
   readonly resume: () => void;
-  /** `false` for awaits of the database or a file. */
+  /** Whether resuming it counts toward `Scheduler.events`. It is `false` for awaits of the database or a file. */
   readonly isEvent: boolean;
 }
 
@@ -52,19 +56,20 @@ const drain = promisedImmediate(setImmediate);
 const running = new AsyncLocalStorage<Task>();
 
 export class Scheduler {
-  /** The true time. Machines only see their own clocks. */
+  /** The true virtual time. The simulated machines see only their own clocks, which can be wrong. */
   nowMs = 0;
   steps = 0;
+  /** The number of steps, not counting those that resumed a `park`, such as a database or file operation. */
   events = 0;
   readonly #dice: Dice;
   readonly #trace: Trace;
   readonly #onTaskFailed: (task: Task, error: unknown) => void;
   #parked: Parked[] = [];
-  /** What each paused process has parked. */
+  /** The parked waits of each paused process. They are kept out of `#parked` until the process resumes. */
   readonly #paused = new Map<string, Parked[]>();
-  /** Tasks with nothing parked: they wait for another task of their process. */
+  /** Unfinished tasks that have no parked wait, because they wait for another task of their process. */
   readonly #unparked = new Set<Task>();
-  /** The signals that tasks listen to. A killed task never removes its listener. */
+  /** The signals that waiting tasks listen to. A killed task never removes its listener, so `close` does that. */
   readonly #signals = new Map<Waiting, AbortSignal>();
 
   constructor(dice: Dice, trace: Trace, onTaskFailed: (task: Task, error: unknown) => void) {
@@ -73,6 +78,7 @@ export class Scheduler {
     this.#onTaskFailed = onTaskFailed;
   }
 
+  /** The task that is running, or `undefined` outside of any task. */
   get current(): Task | undefined {
     return running.getStore();
   }
@@ -82,7 +88,10 @@ export class Scheduler {
     return [...this.#unparked];
   }
 
-  /** Starts `work` in a later step. */
+  /**
+   * Creates and returns a task of `process`, which starts `work` in a later step. If `work` rejects, the error is
+   * passed to `onTaskFailed`.
+   */
   spawn(process: string, name: string, work: () => Promise<void>, host?: string): Task {
     const task: Task = { process, name, host, parked: 0, hasEnded: false };
     this.#add({
@@ -105,17 +114,17 @@ export class Scheduler {
     return task;
   }
 
-  /** Schedules an event that belongs to no process, so it survives crashes. */
+  /** Calls `act` after `delayMs`. The event belongs to no process, so it survives crashes. */
   after(delayMs: number, what: string, act: () => void): void {
     this.#add({ task: undefined, what, dueMs: this.nowMs + delayMs, isEvent: true, resume: act });
   }
 
-  /** Parks the running task. */
+  /** Parks the running task for `delayMs`. Throws a `Violation` (`unparked`) if no task is running. */
   park(what: string, delayMs = 0): Promise<void> {
     return this.#wait(what, delayMs, false).due;
   }
 
-  /** Parks the running task until the delay has passed or `wake` is called. */
+  /** Like `park`, but the returned `wake` can end the wait early, and resuming the task counts as an event. */
   wait(what: string, delayMs: number): Waiting {
     return this.#wait(what, delayMs, true);
   }
@@ -130,19 +139,22 @@ export class Scheduler {
     this.#signals.delete(waiting);
   }
 
-  /** Call after a run. Node keeps a signal from `AbortSignal.any` while it has a listener, and with it the whole run. */
+  /**
+   * Removes the remaining abort listeners. Call it after a run, because Node keeps a signal from `AbortSignal.any` in
+   * memory while it has a listener, and with it the whole run.
+   */
   close(): void {
     for (const [waiting, signal] of this.#signals) signal.removeEventListener('abort', waiting.wake);
   }
 
-  /** Drops all parked tasks of the process. */
+  /** Simulates SIGKILL: discards all parked tasks of the process, so that their awaits never return. */
   kill(process: string): void {
     this.#paused.delete(process);
     this.#parked = this.#parked.filter((parked) => parked.task?.process !== process);
     for (const task of this.#unparked) if (task.process === process) this.#unparked.delete(task);
   }
 
-  /** SIGSTOP: no task of the process runs until `resume`. */
+  /** Simulates SIGSTOP: no task of the process runs until `resume` is called. */
   pause(process: string): void {
     if (this.isPaused(process)) return;
     const own = this.#parked.filter((parked) => parked.task?.process === process);
@@ -159,7 +171,11 @@ export class Scheduler {
     return this.#paused.has(process);
   }
 
-  /** Advances time until a task is due, and resumes it. Returns `false` if nothing is due by `untilMs`. */
+  /**
+   * Advances time until a task or event is due, runs it until it parks again, and returns `true`. If nothing is due by
+   * `untilMs`, advances time to `untilMs` and returns `false`. Throws a `Violation` (`unparked`) if a task awaits
+   * something outside the scheduler.
+   */
   async step(untilMs: number): Promise<boolean> {
     const index = this.#choose(untilMs);
     if (index === undefined) return false;
@@ -184,6 +200,7 @@ export class Scheduler {
       this.#unparked.delete(task);
       return;
     }
+    // A task may await another task of its process, but only one that has started and is not in the middle of a sleep.
     const waitsForSibling = this.#parked.some(
       ({ task: other, what, dueMs }) =>
         other?.process === task.process && what !== 'begins' && (what !== 'sleeps' || dueMs <= this.nowMs),
@@ -216,6 +233,10 @@ export class Scheduler {
     return parked;
   }
 
+  /**
+   * Advances time to the earliest wait, and returns the index of a random wait that is due. Returns `undefined` if none
+   * is due by `untilMs`.
+   */
   #choose(untilMs: number): number | undefined {
     let earliest = Number.POSITIVE_INFINITY;
     for (const { dueMs } of this.#parked) earliest = Math.min(earliest, dueMs);
@@ -232,7 +253,10 @@ export class Scheduler {
   }
 }
 
-/** Lets all microtasks run. Captures the real `setImmediate` before the traps replace it. */
+/**
+ * Returns a function that waits until all microtasks have run. It captures the real `setImmediate` before `traps.ts`
+ * replaces that global.
+ */
 function promisedImmediate(immediate: typeof setImmediate): () => Promise<void> {
   return () => new Promise((resolve) => void immediate(resolve));
 }

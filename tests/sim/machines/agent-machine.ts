@@ -1,4 +1,8 @@
-/** A simulated host with a disk and a clock. It runs the real agent, which can be killed at any await. */
+/**
+ * A simulated host with its own disk and clock. It runs the real agent's main loop on simulated implementations of its
+ * ports (the interfaces to files, time and the network), so the agent can be killed at any await. `World.addMachine`
+ * creates the machines, and faults and scenarios start, stop and crash them.
+ */
 
 import {
   type AgentState,
@@ -45,11 +49,12 @@ export interface AgentMachineParts {
   readonly clock: MachineClock;
   readonly log: Log;
   readonly faults: DiskFaults;
-  /** Calls `done` later, or never if a message is lost. */
+  /** Sends a request to the hub. Calls `done` later with the outcome, or never if a message is lost. */
   readonly send: (machine: AgentMachine, request: TransportRequest, done: (outcome: Outcome) => void) => void;
+  /** Called when a starting agent has loaded its state. `wasEmpty` says whether the disk had no files. */
   readonly onLoaded: (machine: AgentMachine, wasEmpty: boolean, initial: AgentState) => void;
   readonly onState: (machine: AgentMachine, state: AgentState) => void;
-  /** The agent exited with an error. */
+  /** Called when the agent has exited with an error. */
   readonly onEnded: (machine: AgentMachine, error: unknown) => void;
   readonly hasLease: boolean;
   readonly hasWakeups: boolean;
@@ -59,6 +64,7 @@ export interface AgentMachineParts {
   readonly tokens?: AgentTokens;
 }
 
+/** The settings of an agent in a run with shared tokens. */
 export interface AgentTokens {
   /** The address of the listener, if the host has one. */
   readonly listen: string | undefined;
@@ -66,12 +72,14 @@ export interface AgentTokens {
   readonly hasFiles?: boolean;
   readonly hasOldScans?: boolean;
   readonly timerLateMs: () => number;
-  /** The agent has probed its own listener. */
+  /** Called when the agent has probed its own listener with `token`. */
   readonly onAsked: (machine: AgentMachine, token: string, isAccepted: boolean) => void;
 }
 
 export class AgentMachine {
+  /** The machine's name. It differs from `host` for a copy of a host, and for an attacker's machine. */
   readonly name: string;
+  /** The id of the host as which the agent identifies itself. */
   readonly host: string;
   readonly clock: MachineClock;
   disk: Disk;
@@ -81,19 +89,21 @@ export class AgentMachine {
   isGone = false;
   /** The content of the join token file. */
   tokenText: string | undefined;
-  /** Set for a host of an existing fleet. */
+  /** The credentials with which a host of an existing fleet starts, so that it needs no join token. */
   fleet: Pick<Given, 'host' | 'hubRoot' | 'master' | 'incarnation'> | undefined;
+  /** The simulated socket of the agent's listener. */
   readonly place: ListenerSocket = new ListenerSocket();
   /** The token that programs on this host send, by secret. Like a token file, it remains while the agent is down. */
   readonly tokensToSend = new Map<string, string>();
-  /** The assignments of the agent, also while it is down. */
+  /** The assignments that the agent last applied. Unlike `state`, they remain available while the agent is down. */
   applied: AgentState['durable']['assignments'] = new Map();
-  /** In the memory of the running agent. */
+  /** The state in the running agent's memory, or `undefined` until its loop has started and while it is down. */
   state: AgentState | undefined;
   /** The error code of the last exit, until the next start. */
   ended: string | undefined;
   /** A service on this host that checks the shared token. */
   service: Service | undefined;
+  /** Starts a scenario's additional parts of the agent, such as an issuer, each time that the agent starts. */
   integration: StartIntegration | undefined;
   #wakeups: HubWakeups | undefined;
   #leave: ((stillRunning?: readonly string[]) => Promise<void>) | undefined;
@@ -115,6 +125,7 @@ export class AgentMachine {
     return this.#process !== '';
   }
 
+  /** Starts the agent as a new process, unless it is already running. */
   start(): void {
     if (this.isUp) return;
     this.#starts += 1;
@@ -132,11 +143,15 @@ export class AgentMachine {
     });
   }
 
+  /** Whether the host is configured with an address for its listener. */
   get listens(): boolean {
     return this.#parts.tokens?.listen !== undefined;
   }
 
-  /** SIGTERM: the agent stores its counts and exits. Returns `false` if it is not ready for the signal. */
+  /**
+   * Simulates SIGTERM: the agent stores its usage counts and exits. Returns `false` and does nothing if the agent is
+   * down, is still starting, or belongs to a run without shared tokens.
+   */
   stop(): boolean {
     if (this.#stop === undefined) return false;
     this.#stop();
@@ -144,8 +159,8 @@ export class AgentMachine {
   }
 
   /**
-   * `rollcall agent leave`, after which the machine is terminated whether or not the hub has answered.
-   * With `stillRunning`, only the agent stops, as with `leave_on_stop`.
+   * Simulates `rollcall agent leave`, after which the machine is terminated whether or not the hub has answered. With
+   * `stillRunning`, only the agent stops, as with `leave_on_stop`.
    */
   leave(stillRunning?: readonly string[]): void {
     this.#parts.scheduler.spawn(this.#process, 'leave', async () => {
@@ -161,11 +176,12 @@ export class AgentMachine {
     return true;
   }
 
+  /** Delivers a wake-up, which asks the agent to send a heartbeat immediately. */
   wake(): void {
     if (this.isUp) this.#wakeups?.notify();
   }
 
-  /** SIGKILL. Unsynced writes survive in the page cache. */
+  /** Simulates SIGKILL of the agent. Writes that were not synced survive in the page cache. */
   crash(): void {
     if (!this.isUp) return;
     this.#parts.scheduler.kill(this.#process);
@@ -176,18 +192,21 @@ export class AgentMachine {
     this.state = undefined;
   }
 
+  /** Simulates a power loss: kills the agent, and discards a random part of the writes that were not synced. */
   cutPower(): void {
     this.#boots += 1;
     this.crash();
     this.disk = this.disk.cutPower(this.#parts.dice);
   }
 
+  /** Kills the agent, and gives the machine another disk. */
   replaceDisk(disk: Disk): void {
     this.crash();
     this.disk = disk;
     this.lineage = {};
   }
 
+  /** The agent's process: loads its state, assembles its parts, and runs its loop until it is stopped. */
   async #run(): Promise<void> {
     const { scheduler, dice, clock, log, faults, onLoaded, onState } = this.#parts;
     const wasEmpty = this.disk.isEmpty;
@@ -259,7 +278,7 @@ export class AgentMachine {
     this.crash();
   }
 
-  /** The real code that probes a service and counts its callers, with its state on the simulated disk. */
+  /** Creates the agent's real component that probes a service and counts its callers, with its state on this disk. */
   async #services(service: Service, place: Parameters<typeof keepCounters>[0], initial: AgentState) {
     const { clock, dice, log } = this.#parts;
     const services = createServices(
@@ -271,7 +290,7 @@ export class AgentMachine {
     return services;
   }
 
-  /** The real listener on the simulated network. */
+  /** Creates the agent's real listener on the simulated network. */
   #listener(initial: AgentState, kept: Parameters<typeof createHostListener>[2]['keptCounters']): HostListener {
     const { scheduler, dice, clock, log, tokens } = this.#parts;
     const process = this.#process;
@@ -305,11 +324,13 @@ export class AgentMachine {
     );
   }
 
+  /** Returns the credentials that the agent is given at its start: a join token, those of `fleet`, both or neither. */
   #given(): Given {
     const { tokenText } = this;
     if (tokenText === undefined) return this.fleet ?? {};
     const { suite, ...ofFirstRelease } = parseJoinToken(tokenText);
-    // One host gets the tokens of release 0.1.0. It joins with an X25519 key, and then has to replace that key.
+    // A host whose name ends in `-1` receives join tokens in the format of release 0.1.0. It therefore joins with an
+    // X25519 key, and then has to replace that key.
     const token = suite === undefined || this.host.endsWith('-1') ? ofFirstRelease : { ...ofFirstRelease, suite };
     return { ...this.fleet, joining: { token, digest: tokenDigest(tokenText) } };
   }

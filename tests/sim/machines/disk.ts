@@ -1,6 +1,10 @@
 /**
- * The disk of a host, with a page cache. Content is durable only after a sync of the file, and a name only after a sync
- * of the directory. A power loss keeps a random part of everything else. Each operation parks before it takes effect.
+ * The simulated disk of a host, which contains the agent's state directory. It models a page cache, so that the
+ * simulator can detect a missing sync.
+ *
+ * A file's content is durable only after a sync of the file, and its name only after a sync of the directory. A power
+ * loss keeps a random part of all other changes. Each operation is suspended in the scheduler before it takes effect,
+ * so the agent can crash between any two operations.
  */
 import type { FileStat, Files, WritableFile } from '@rollcall/core/ports';
 import type { Dice } from '../engine/dice.ts';
@@ -16,6 +20,7 @@ interface Inode {
   isUnreadable?: boolean;
 }
 
+/** A creation, removal or rename in the directory. A power loss keeps or discards it as a whole. */
 interface NameChange {
   readonly removed?: string;
   readonly set?: readonly [string, Inode];
@@ -27,7 +32,7 @@ export const UID = 1_000;
 export interface DiskFaults {
   /** Returns an error code if this operation should fail. */
   fail(operation: DiskOperation): string | undefined;
-  /** How many bytes a write accepts, to simulate short writes. */
+  /** Returns how many of `bytes` a write accepts, to simulate short writes. */
   takes(bytes: number): number;
   delayMs(): number;
 }
@@ -37,6 +42,7 @@ export type DiskOperation = 'read' | 'stat' | 'create' | 'write' | 'sync' | 'ren
 export class Disk {
   #names: Map<string, Inode>;
   #durableNames: Map<string, Inode>;
+  /** The changes to the directory since its last sync. */
   #changes: NameChange[] = [];
   #isRenamed = false;
   /** How often a state file was renamed and the directory then synced. */
@@ -55,11 +61,12 @@ export class Disk {
     return this.#names.size === 0;
   }
 
+  /** Returns the files by name as a running process sees them, including changes that were not synced. */
   contents(): ReadonlyMap<string, Uint8Array> {
     return new Map([...this.#names].map(([name, { bytes }]) => [name, bytes]));
   }
 
-  /** The content that is certain to survive a power loss. */
+  /** Returns the files by name as of their last syncs. A file whose content was never synced is empty. */
   durableContents(): ReadonlyMap<string, Uint8Array> {
     return new Map([...this.#durableNames].map(([name, { durable }]) => [name, durable ?? new Uint8Array()]));
   }
@@ -82,7 +89,7 @@ export class Disk {
     );
   }
 
-  /** Flips one bit of this file. */
+  /** Flips one random bit of this file, in both its cached and its synced content. Ignores a missing or empty file. */
   damage(name: string, dice: Dice): void {
     const inode = this.#names.get(name);
     if (inode === undefined || inode.bytes.length === 0) return;
@@ -94,7 +101,7 @@ export class Disk {
     this.damages += 1;
   }
 
-  /** From now on these files cannot be read. A file that replaces one of them can. */
+  /** Makes reading these files fail with `EIO`. A file that later replaces one of them is readable. */
   makeUnreadable(names: readonly string[]): void {
     for (const name of names) {
       const inode = this.#names.get(name);
@@ -102,12 +109,12 @@ export class Disk {
     }
   }
 
-  /** Every file can be read again. */
+  /** Undoes `makeUnreadable` for all files. */
   makeReadable(): void {
     for (const inode of this.#names.values()) inode.isUnreadable = false;
   }
 
-  /** Returns the `Files` port for one process. */
+  /** Returns the file system interface through which one process uses this disk, with `faults` applied. */
   open(scheduler: Scheduler, faults: DiskFaults): Files {
     const perform = async <T>(operation: DiskOperation, act: () => T): Promise<T> => {
       await scheduler.park(operation, faults.delayMs());

@@ -1,4 +1,10 @@
-/** A simulated machine that runs one replica of the real hub, which can be killed at any await. */
+/**
+ * A simulated machine that runs one replica of the real hub, which can be killed at any await. `World` creates one or
+ * two of these machines, which share a simulated database.
+ *
+ * Each machine also stores its own trust record: the hub's file outside the database that remembers evictions and other
+ * revocations, so that restoring an old database cannot undo them.
+ */
 import type { Log, TransportAnswer } from '@rollcall/core/ports';
 import {
   type AskVerifier,
@@ -42,15 +48,15 @@ export interface HubMachineParts {
   readonly settings: HubSettings;
   readonly log: Log;
   readonly faults: StoreFaults;
-  /** Probes verifiers of shared tokens. */
+  /** Creates the function with which the hub probes the verifiers of shared tokens. */
   readonly ask: (hub: () => Hub) => AskVerifier;
   readonly onCommit: () => void;
-  /** Returns the function to call when the start has succeeded. */
+  /** Called when the hub starts, after its migrations. Returns the function to call when the start has succeeded. */
   readonly onStart: () => (hub: Hub) => void;
   readonly onJobFailed: (error: unknown) => void;
 }
 
-/** A clean stop waits a limited time for open requests. */
+/** A clean stop checks for open requests every `DRAIN_MS`, and waits at most `LONGEST_DRAIN` times. */
 const DRAIN_MS = 200;
 const LONGEST_DRAIN = 50;
 
@@ -59,28 +65,29 @@ type Reply = (outcome: Outcome) => void;
 export class HubMachine {
   readonly clock: MachineClock;
   readonly name: string;
-  /** Those of the installed release. */
+  /** The database migrations of the installed release. A scenario replaces them to simulate an upgrade. */
   migrations: typeof migrations = migrations;
   /** Faults of this machine's connection to the database. */
   link: StoreFaults | undefined;
   /** While this is set, the supervisor does not restart the hub. */
   isHeldDown = false;
+  /** The content of the trust record's file, or `undefined` if there is no such file. */
   trustRecord: Uint8Array | undefined;
-  /** The id of the last process that listened. */
+  /** The replica id of the last process that listened on this machine. */
   replicaId: string | undefined;
-  /** Stored outside the database, so a restore does not change it. */
+  /** Reads and writes `trustRecord`. The record is outside the database, so a restore does not change it. */
   readonly trustStorage: TrustStorage;
-  /** Set while the hub listens. */
+  /** The running hub, or `undefined` while it is down, starting or stopping. */
   hub: Hub | undefined;
-  /** Remains set during a clean stop. */
+  /** The hub's own time. Unlike `hub`, it remains set during a clean stop. */
   time: Hub['clock'] | undefined;
-  /** The root behind the TLS certificate that the hub showed last. */
+  /** The CA root of the TLS certificate that the hub presented most recently. */
   tls: { readonly root: Uint8Array } | undefined;
   #starts = 0;
   #process = '';
   #endpoint: ReturnType<typeof createHeartbeatEndpoint> | undefined;
   #jobs: Jobs | undefined;
-  /** Connections that are open: a crash resets them. */
+  /** The reply callbacks of the requests in progress. A crash fails them, like a connection reset. */
   readonly #open = new Set<Reply>();
   readonly #parts: HubMachineParts;
 
@@ -106,7 +113,7 @@ export class HubMachine {
     return this.#parts.server.sqlite;
   }
 
-  /** Empty while the hub is down. */
+  /** The name of the hub's process in the scheduler, or an empty string while the hub is down. */
   get process(): string {
     return this.#process;
   }
@@ -115,11 +122,13 @@ export class HubMachine {
     return this.#process !== '';
   }
 
+  /** Whether the hub is starting, stopping or handling a request, or the database has an open transaction. */
   get isBusy(): boolean {
     const isStartingOrStopping = this.isUp && this.hub === undefined;
     return isStartingOrStopping || this.#open.size > 0 || this.sqlite.isTransaction;
   }
 
+  /** Starts the hub as a new process, unless it is already running. If the start fails, the process exits. */
   start(): void {
     if (this.isUp) return;
     const { server, scheduler, faults: shared, onCommit } = this.#parts;
@@ -170,7 +179,10 @@ export class HubMachine {
     });
   }
 
-  /** SIGTERM: the hub ends its jobs, stores its counts and exits. Returns `false` if it is not listening. */
+  /**
+   * Simulates SIGTERM: the hub waits for open requests, stops its jobs, stores its usage counts and exits. Returns
+   * `false` and does nothing if the hub is not listening.
+   */
   stop(): boolean {
     const jobs = this.#jobs;
     if (jobs === undefined || this.hub === undefined) return false;
@@ -185,7 +197,7 @@ export class HubMachine {
     return true;
   }
 
-  /** SIGKILL. Only committed changes survive. */
+  /** Simulates SIGKILL. The hub's open transaction is rolled back, and open requests fail with `hub_unreachable`. */
   crash(): void {
     if (!this.isUp) return;
     this.#parts.scheduler.kill(this.#process);
@@ -199,7 +211,10 @@ export class HubMachine {
     this.#open.clear();
   }
 
-  /** Handles a request in a new task. `host` is the host that the request claims to come from. */
+  /**
+   * Handles a request in a new task, and passes the outcome to `reply`. The outcome is `hub_unreachable` if the hub is
+   * not listening. `host` is the host that the request claims to come from.
+   */
   receive(request: Request, host: string | undefined, reply: Reply): void {
     const { hub } = this;
     const endpoint = this.#endpoint;
@@ -229,6 +244,7 @@ export class HubMachine {
   }
 }
 
+/** Returns the error's code, or else its name, or else `unknown`. */
 export function codeOf(error: unknown): string {
   const { code, name } = error as { readonly code?: string; readonly name?: string };
   return code ?? name ?? 'unknown';

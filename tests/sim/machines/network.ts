@@ -1,4 +1,9 @@
-/** The network loses, delays, duplicates and reorders messages. Links can fail in one or both directions. */
+/**
+ * The simulated network between the agents, the hub and the callers of the agents' listeners. Until the faults stop, it
+ * loses, delays, duplicates and reorders messages at the rates in the run's settings (`knobs`), and replays earlier
+ * responses. A machine's link can also fail in one or both directions. TLS is modeled only as a check of the hub's
+ * identity before a request is sent.
+ */
 
 import { decodeUtf8, equalBytes } from '@rollcall/core/bytes';
 import type { PeerTrust } from '@rollcall/core/ports';
@@ -12,6 +17,7 @@ import type { Outcome, Request } from './exchange.ts';
 import type { CallOutcome, ListenerSocket } from './host-sockets.ts';
 import { withStaleList } from './stale-revocations.ts';
 
+/** The direction of a message, as seen from the agent's machine. */
 export type Way = 'out' | 'in';
 
 export interface NetworkParts {
@@ -20,21 +26,25 @@ export interface NetworkParts {
   readonly knobs: Knobs;
   readonly coverage: Coverage;
   readonly hubKeys: HubKeyHistory;
-  /** Faults have stopped. */
+  /** Returns whether the run has stopped injecting faults. */
   readonly faultsStopped: () => boolean;
   readonly receive: (request: Request, reply: (outcome: Outcome) => void) => void;
 }
 
-/** The identity that the hub shows in a TLS handshake. */
+/** The identity that the hub presents in a TLS handshake. */
 export interface HubIdentity {
   readonly trustDomain: string;
   readonly root: Uint8Array;
   readonly spki: Uint8Array;
 }
 
+/** The number of requests that are kept for attackers to replay. */
 const RECORDED = 64;
+/** The number of responses that are kept for replays, for each machine and path. */
 const KEPT_ANSWERS = 24;
+/** The probability that an attacker answers a request whose sender does not verify the hub. */
 const INTERCEPTED = 0.2;
+/** The maximum delay of a late message. */
 const LATE_MS = 30_000;
 
 export class Network {
@@ -51,15 +61,23 @@ export class Network {
     this.#parts = parts;
   }
 
+  /** Drops all further messages of this machine in one direction, until `reconnect` is called. */
   cut(machine: string, way: Way): void {
     this.#cut.add(`${machine} ${way}`);
   }
 
+  /** Repairs the link of this machine in both directions, or the links of all machines if none is given. */
   reconnect(machine?: string): void {
     for (const key of [...this.#cut]) if (machine === undefined || key.startsWith(`${machine} `)) this.#cut.delete(key);
   }
 
-  /** Verifies the peer before sending anything, like the real transport. */
+  /**
+   * Sends a request to the hub. Calls `done` for each outcome that arrives: never if a message is lost, and possibly
+   * twice if the request is duplicated.
+   *
+   * Like the real transport, it verifies the peer before it sends anything. If `judge`, the sender's rule for trusting
+   * a peer, rejects the hub's identity or a fake hub, the outcome is `hub_untrusted`.
+   */
   send(request: Request, judge: PeerTrust, identity: HubIdentity, done: (outcome: Outcome) => void): void {
     const { dice, knobs, coverage, hubKeys, faultsStopped } = this.#parts;
     // Anyone on the path can answer a request whose peer is not verified.
@@ -83,7 +101,8 @@ export class Network {
     for (let copy = 0; copy < copies; copy += 1) {
       this.#arrive('request', request.from, 'out', () => {
         this.#parts.receive(request, (outcome) => {
-          // Key proofs are rare, and a lost response is their hardest case.
+          // Lose half of the responses to key proofs. Such requests are rare, and a lost response is their hardest
+          // case.
           if (request.path === '/v1/key-proof' && !this.#parts.faultsStopped() && dice.chance(0.5)) return;
           const arriving = this.#answerBefore(request, outcome);
           this.#arrive('answer', request.from, 'in', () => done(arriving));
@@ -92,7 +111,11 @@ export class Network {
     }
   }
 
-  /** Returns how the hub wakes the sender of a request. TLS rules out repeats and forgeries, but nothing may rely on that. */
+  /**
+   * Returns the function with which the hub asks this machine for an immediate heartbeat, or `undefined` in a run
+   * without wake-ups. Wake-ups can be lost, repeated or forged. TLS rules out the last two, but the product must not
+   * rely on that.
+   */
   wakeupsFor(machine: AgentMachine): Request['wake'] {
     const { scheduler, dice, knobs, coverage, faultsStopped } = this.#parts;
     const { wakeups } = knobs;
@@ -112,7 +135,10 @@ export class Network {
     };
   }
 
-  /** Calls the listener of a host. These calls are never duplicated or replayed. */
+  /**
+   * Sends a call to the listener of a host, where `ask` handles it. `done` receives the result, or `undefined` if the
+   * listener is closed, and is not called if a message is lost. These calls are never duplicated or replayed.
+   */
   call(machine: AgentMachine, ask: (place: ListenerSocket) => CallOutcome, done: (outcome: CallOutcome) => void): void {
     const answer = (outcome: CallOutcome) => this.#arrive('answer', machine.name, 'out', () => done(outcome));
     this.#arrive('request', machine.name, 'in', () => {
@@ -120,7 +146,10 @@ export class Network {
     });
   }
 
-  /** Coverage replaces the response with an earlier one. */
+  /**
+   * Records the response, and returns the response to deliver. As a fault, that can be an earlier response to the same
+   * machine and path, or this response with an outdated revocation list.
+   */
   #answerBefore(request: Request, outcome: Outcome): Outcome {
     const key = `${request.from} ${request.path}`;
     const earlier = this.#answers.get(key) ?? [];
@@ -134,6 +163,7 @@ export class Network {
     return dice.pick(delivering.length > 0 && dice.chance(0.5) ? delivering : earlier);
   }
 
+  /** Calls `act` after the message's random latency, unless the link is cut or the message is lost. */
   #arrive(
     what: 'request' | 'wake-up' | 'answer' | 'refusal of the peer',
     machine: string,
@@ -161,6 +191,7 @@ export class Network {
   }
 }
 
+/** Whether the response contains a delivery (an encrypted assignment) or a revocation list. */
 function hasDelivery(outcome: Outcome): boolean {
   return outcome.kind === 'answered' && /"deliveries":\[{|"revocations":/.test(decodeUtf8(outcome.answer.body) ?? '');
 }

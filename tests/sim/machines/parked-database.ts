@@ -1,6 +1,7 @@
 /**
- * A Kysely driver for in-memory SQLite. It parks before each statement, begin, commit and rollback, and after each
- * commit, so the hub can be killed at any of these points.
+ * The Kysely driver through which a simulated hub uses the in-memory SQLite database. It suspends ("parks") the calling
+ * task in the scheduler before each statement, begin, commit and rollback, and after each commit. The hub can therefore
+ * be killed, and other tasks can run, at any of these points. The driver also injects database faults.
  */
 import {
   type CompiledQuery,
@@ -35,7 +36,10 @@ export interface ConnectionParts {
 
 /** If this operation fails, the commit has happened but its response is lost. */
 export const COMMITTED = 'has committed';
-/** Replicas write these tables all the time, and no snapshot contains them. */
+/**
+ * Matches writes that do not trigger `onCommit`. Replicas write these tables all the time, and no snapshot contains
+ * them.
+ */
 const UNWATCHED = /^(?:insert into|update|delete from) "(?:replicas|liveness|updates)"/;
 
 /** Opens the database for one process. */
@@ -153,6 +157,10 @@ class ParkedConnection implements DatabaseConnection {
     this.#hasWritten = false;
   }
 
+  /**
+   * Waits until this process may run `operation`, which includes waiting for another replica's transaction. Throws an
+   * injected fault, or `POSTGRES_25P03` if the server has rolled back this connection's transaction for being idle.
+   */
   async #send(operation: string): Promise<void> {
     const { server, process, scheduler, faults } = this.#parts;
     await scheduler.park(operation, faults.delayMs());

@@ -1,6 +1,12 @@
 /**
- * A team's own service that checks the shared token. It models each documented way to connect a service, including the uses that
- * this way can lose. The agent's side is the real code.
+ * A simulated service that checks the shared token in its requests, and tells its host's agent which versions its
+ * callers use. The agent's side is the real code.
+ *
+ * It models each documented way to connect a service (`Integration`), including the uses that each way can lose:
+ * - `proxy`: writes each use to an access log, which the agent reads.
+ * - `library`: buffers the uses, and reports them to the agent.
+ * - `own check`: reports each use immediately, and drops it if the agent is down.
+ * - `check call`: asks the agent to check each token, and fails while the agent is down.
  */
 import type { AgentState, createServices } from '@rollcall/agent';
 import { decodeUtf8, utf8 } from '@rollcall/core/bytes';
@@ -34,6 +40,7 @@ export class Service {
   readonly #clock: MachineClock;
   /** The content of the token file, by token. It remains while the agent is down. */
   readonly #tokens = new Map<string, { readonly version: number; readonly isAccepted: boolean }>();
+  /** The agent's handlers for this service's requests, or `undefined` while the agent is down. */
   #agent: Parameters<Ports['open']>[1] | undefined;
   #log = { id: 1, text: '', changedMs: 0 };
   #buffered: Use[] = [];
@@ -54,7 +61,10 @@ export class Service {
     this.config = { name: 'api', path: '/etc/api', secret: SECRET, mode: 0o640, variable: 'NODE_TOKEN', service };
   }
 
-  /** Handles a request. Returns 503 if the caller should retry. */
+  /**
+   * Handles a request, and returns its HTTP status: 200 if the token is accepted, 401 if it is rejected, and 503 if the
+   * caller should retry.
+   */
   call(token: string, source: string, userAgent: string): number {
     if (this.#scheduler.nowMs < this.#downUntilMs) return 503;
     if (this.integration === 'check call') {
@@ -67,23 +77,30 @@ export class Service {
     return known?.isAccepted === true ? 200 : 401;
   }
 
-  /** Unlike a request, this leaves no evidence. */
+  /** Whether the token file lists this token as accepted. Unlike `call`, this records no use. */
   accepts(token: string): boolean {
     return this.#tokens.get(token)?.isAccepted === true;
   }
 
-  /** A clean stop leaves time for one more report. Uses that are still buffered after that are lost. */
+  /**
+   * Restarts the service, which then answers 503 for `STARTUP_MS`. A clean stop leaves time for one more report. Uses
+   * that are still buffered after that are lost.
+   */
   restart(how: 'stopped' | 'killed'): void {
     if (how === 'stopped') this.#post(this.#buffered);
     this.#buffered = [];
     this.#downUntilMs = this.#scheduler.nowMs + STARTUP_MS;
   }
 
-  /** Like logrotate without `delaycompress`: only an agent that has the old file open can still read it. */
+  /**
+   * Replaces the access log with an empty file, like logrotate without `delaycompress`. Only an agent that has the old
+   * file open can still read it.
+   */
   rotateLog(): void {
     this.#log = { id: this.#log.id + 1, text: '', changedMs: this.#clock.now() };
   }
 
+  /** Replaces the content of the token file with the agent's current assignment. */
   writeTokenFile({ durable }: AgentState): void {
     const { accept = [], refuse = [] } = durable.assignments.get(SECRET) ?? {};
     this.#tokens.clear();
@@ -98,7 +115,7 @@ export class Service {
     this.#agent = undefined;
   }
 
-  /** Connects an agent to this service. */
+  /** Returns the interfaces through which the agent probes this service, receives its requests and reads its log. */
   ports(): Pick<Ports, 'ask' | 'open' | 'logFiles' | 'verifyHost'> {
     return {
       ask: async (_config, userAgent, token) => {

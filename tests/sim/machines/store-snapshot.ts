@@ -1,4 +1,11 @@
-/** Reads the committed rows of the database directly, and decrypts the values of secret versions. */
+/**
+ * Reads the committed rows of the hub's database into a `StoreSnapshot`, and decrypts the values of secret versions.
+ * `World` takes a snapshot after every commit, and the checks compare the snapshots before and after it. The reader
+ * uses plain SQL, so that the checks do not depend on the hub's queries or caches.
+ *
+ * The master key, from which the hosts' own tokens are derived, is listed separately from the other secrets, which the
+ * field names call tokens. The exception is the field `tokens`, which contains join tokens.
+ */
 import type { Vault } from '@rollcall/hub/parts';
 import type { Sqlite } from './database-server.ts';
 
@@ -25,7 +32,9 @@ export interface AssignmentRow {
   readonly host: string;
   readonly epoch: number;
   readonly revision: number;
+  /** The versions that the host should accept, as a JSON array. */
   readonly accept: string;
+  /** The version that the host should send. */
   readonly send: number;
   readonly issued_at: number;
   readonly acked_revision: number;
@@ -65,7 +74,7 @@ export interface TokenVersionRow {
   readonly secret: string;
   readonly version: number;
   readonly state: 'current' | 'next' | 'previous' | 'disabled' | 'destroyed';
-  /** An operator enabled a disabled version again until then. */
+  /** The time until which an operator has enabled this disabled version again, or `null`. */
   readonly enabled_until: number | null;
   /** `undefined` once destroyed. */
   readonly text: string | undefined;
@@ -90,6 +99,7 @@ export interface StoreSnapshot {
   readonly pins: ReadonlyMap<string, string>;
   /** Assignments of the master key, by host. */
   readonly assignments: ReadonlyMap<string, AssignmentRow>;
+  /** Join tokens, by id. */
   readonly tokens: ReadonlyMap<string, TokenRow>;
   readonly masterVersions: ReadonlyMap<number, MasterVersionRow>;
   /** Rotations of the master key, newest last. */
@@ -98,14 +108,17 @@ export interface StoreSnapshot {
   readonly currentTokens: ReadonlyMap<string, number>;
   /** By `secret version`. */
   readonly tokenVersions: ReadonlyMap<string, TokenVersionRow>;
+  /** The participants of each shared token, by secret. `*` stands for all hosts. */
   readonly participants: ReadonlyMap<string, ReadonlySet<string>>;
   /** By `secret host`. */
   readonly tokenAssignments: ReadonlyMap<string, TokenAssignmentRow>;
-  /** The newest of each secret. */
+  /** The newest rotation of each shared token, by secret. */
   readonly tokenRotations: ReadonlyMap<string, RotationRow>;
-  /** The newest of each secret. */
+  /** The newest cutover (a switch of all hosts at once) of each shared token, by secret. */
   readonly cutovers: ReadonlyMap<string, CutoverRow>;
+  /** The time that the hub last stored, or 0 if it has stored none. */
   readonly clockFloorMs: number;
+  /** The sequence number of the last audit record, or 0 if there is none. */
   readonly audit: number;
   /** How often a clock jump was accepted. Deadlines move with each one. */
   readonly timesAccepted: number;
@@ -146,7 +159,10 @@ export type RawRow = Readonly<Record<string, unknown>>;
 /** Maps a forged row to its original, and any other row to itself. */
 export type OriginalRow = (table: string, row: RawRow) => RawRow;
 
-/** The reader is synchronous. Do not call it during a transaction. */
+/**
+ * Returns a synchronous function that reads a snapshot, in which forged rows appear with their original content. Do not
+ * call that function during a transaction, because it would see uncommitted rows.
+ */
 export function createSnapshotReader(sqlite: Sqlite, vault: Vault, originalRow: OriginalRow): ReadSnapshot {
   const all = <Row>(sql: string) => {
     const statement = sqlite.prepare(sql);
@@ -183,7 +199,7 @@ export function createSnapshotReader(sqlite: Sqlite, vault: Vault, originalRow: 
         masterVersions.map((row) => ({
           version: row.version,
           state: row.state === 'next' || row.state === 'disabled' ? 'current' : row.state,
-          // The rotation that replaced a version says until when it verifies.
+          // A version stays valid until the deadline of the rotation that replaced it.
           verify_until: masters.findLast(({ from_version }) => from_version === row.version)?.deadline ?? null,
           master: open(row),
         })),
@@ -198,6 +214,7 @@ export function createSnapshotReader(sqlite: Sqlite, vault: Vault, originalRow: 
   };
 }
 
+/** Whether the rotation has finished, either by completing or by rolling back. */
 export function isOver({ phase }: Pick<RotationRow, 'phase'>): boolean {
   return phase === 'done' || phase === 'rolled_back';
 }
@@ -219,7 +236,7 @@ interface VersionRow {
 
 type Open = (row: VersionRow) => Uint8Array | undefined;
 
-/** Decrypts each value once. */
+/** Returns a function that decrypts a version's value and caches it. A destroyed version yields `undefined`. */
 function createOpener(vault: Vault): Open {
   const opened = new Map<string, Uint8Array>();
   return ({ secret, version, value_ciphertext: ciphertext }) => {
@@ -268,6 +285,7 @@ function createTokenReader(all: All, open: Open) {
   };
 }
 
+/** Splits the rows into those of the master key and those of all other secrets. */
 function partition<Row extends { readonly secret: string }>(rows: readonly Row[]): [Row[], Row[]] {
   return [rows.filter(({ secret }) => secret === 'master'), rows.filter(({ secret }) => secret !== 'master')];
 }
