@@ -1,4 +1,8 @@
-/** MySQL and MariaDB as people deploy them. */
+/**
+ * Sets up real MySQL and MariaDB servers in the ways in which they are commonly deployed, for the contract in
+ * `whole-server.ts`. That contract checks that the issuer (the part of an agent that creates and disables database
+ * credentials) rotates the login `app` without changing anything else on the servers.
+ */
 import { randomBytes } from 'node:crypto';
 import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -9,15 +13,23 @@ import { type MysqlFlavor, type MysqlOptions, queryMysql, startMysqlServer } fro
 import type { Deployment, Finding, Session } from '../whole-server.ts';
 import { dumpAndRestore, snapshotOf } from './mysql-state.ts';
 
+/** One way to deploy the server. */
 export interface Topology extends Pick<MysqlOptions, 'flags' | 'database' | 'admin'> {
+  /** Whether the server starts with an option file that includes a directory. Otherwise its option file is empty. */
   readonly hasOptionFile?: boolean;
-  /** The login creates these. */
+  /** SQL statements, separated by semicolons, with which the application's login creates stored objects. */
   readonly objects?: string;
-  /** A partial replica has the application's database, but neither its login nor other databases. */
+  /**
+   * The kind of replica to start. A partial replica contains the application's database, but neither its login nor
+   * other databases. An unlisted replica is left out of the issuer's settings.
+   */
   readonly replica?: 'full' | 'partial' | 'partial and unlisted';
-  /** What the login may do in another database. */
+  /** The privileges of the application's login on `reports.sales`, a table in another database. */
   readonly further?: string;
-  /** What the plan says about a second user. Its remedy is the single login. */
+  /**
+   * The objection that the rotation plan is expected to raise against rotating with a second user. The remedy is to
+   * configure a single login.
+   */
   readonly againstTwo?: RegExp;
 }
 
@@ -26,7 +38,7 @@ const REFUSALS = [1045, 3118, 4151];
 const ON_DATABASE = `select, insert, update, delete, create, drop, references, index, alter, create temporary tables, lock tables,
   execute, create view, show view, create routine, alter routine, event, trigger`;
 
-/** The master user of Amazon RDS, and the procedure that stands in for the right to end sessions. */
+/** Imitates the master user of Amazon RDS, which can close other users' sessions only through `mysql.rds_kill`. */
 export const RDS_ADMIN = {
   user: 'master',
   creation: `create user rdsadmin@localhost account lock; grant all on *.* to rdsadmin@localhost;
@@ -59,6 +71,11 @@ export const topologies = {
   'a managed server': { admin: RDS_ADMIN, flags: ['--loose-log-error-verbosity=3'] },
 } satisfies Record<string, Topology>;
 
+/**
+ * Starts the servers of a topology, creates the application's login and data, and returns the deployment once the
+ * replicas have the data. `firstLogins` is the issuer's `logins` setting until a remedy changes it. The servers stop
+ * when the test finishes.
+ */
 export async function deployMysql(
   flavor: MysqlFlavor,
   firstLogins: readonly string[],
@@ -66,7 +83,7 @@ export async function deployMysql(
 ): Promise<Deployment> {
   const { database = 'app', admin, replica: kind, further, againstTwo } = topology;
   const etc = writeOptionFiles();
-  // The manual asks for the last two.
+  // Rollcall's documentation asks operators to set the last two flags.
   const common = [...(topology.flags ?? []), '--performance-schema=ON', '--loose-userstat'];
   // Without any option file, MySQL would also skip the settings of SET PERSIST.
   const flags = [`--defaults-file=${etc}/${topology.hasOptionFile ? 'my' : 'empty'}.cnf`, ...common];
@@ -75,7 +92,7 @@ export async function deployMysql(
   onTestFinished(() => server.stop(), 120_000);
   const first = { user: 'app', password: randomBytes(16).toString('hex') };
   const unreplicated = kind?.startsWith('partial') ? 'set sql_log_bin = 0;' : '';
-  // The grant is that of the official images.
+  // This is the grant that the official container images give to the application's user.
   await server.runScript(
     `${unreplicated} create user app identified by '${first.password}';
     grant ${admin ? ON_DATABASE : 'all'} on \`${database.replaceAll('_', '\\_')}\`.* to app`,
@@ -143,7 +160,7 @@ export async function deployMysql(
   };
 }
 
-/** `undefined` is a refusal. */
+/** Opens a session. Returns `undefined` if the server refuses the login, and throws on any other failure. */
 export async function logIn(port: number, { user, password }: Account): Promise<Session | undefined> {
   try {
     const connection = await createConnection({
@@ -168,6 +185,7 @@ export async function logIn(port: number, { user, password }: Account): Promise<
   }
 }
 
+/** Creates a temporary directory with `empty.cnf`, and with a `my.cnf` that includes `conf.d`. Returns its path. */
 function writeOptionFiles(): string {
   const etc = mkdtempSync(`${tmpdir()}/rc-mysql-etc-`);
   onTestFinished(() => rmSync(etc, { recursive: true }));

@@ -1,4 +1,8 @@
-/** A shop's database at PostgreSQL, with the parts that people put around it. */
+/**
+ * Sets up a real PostgreSQL server with a shop's database, and optionally a replica and PgBouncer, for the contract in
+ * `whole-server.ts`. That contract checks that the issuer (the part of an agent that creates and disables database
+ * credentials) rotates the application's login without changing anything else on the servers.
+ */
 import { appendFileSync, globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Account } from '@rollcall/core/internal/credentials';
@@ -17,11 +21,11 @@ import type { Deployment, Session } from '../whole-server.ts';
 import { type PoolerOptions, startPooler } from './pgbouncer.ts';
 
 export interface PostgresOptions {
-  /** The official image gives programs its first superuser. */
+  /** The role that programs log in as. With the official container image, that is often the superuser `postgres`. */
   readonly owner?: 'app' | 'postgres';
-  /** `manager` has only what a managed server gives. */
+  /** The role that runs the setup statements. `manager` has only the privileges that a managed service grants. */
   readonly admin?: 'postgres' | 'manager';
-  /** A subscriber has one table, and none of the roles. */
+  /** The kind of replica to start. A logical `subscriber` receives one table, and none of the roles. */
   readonly replica?: 'standby' | 'subscriber';
   readonly pooler?: PoolerOptions;
   /** The directory of the server's programs. */
@@ -43,6 +47,11 @@ const SHOP = `${VISITS};
   create trigger keep before insert on shop.orders for each row execute function shop.keep();
   insert into shop.orders (id, total) values (1, 5), (2, 500)`;
 
+/**
+ * Starts the servers, creates the shop's database, and runs the issuer's setup statements. Returns the deployment
+ * together with the primary, the pooler, and `administer`, which runs a script as the admin role. The servers stop when
+ * the test finishes.
+ */
 export async function deployPostgres(version: PostgresVersion, options: PostgresOptions = {}) {
   const { owner = 'app', admin = 'postgres' } = options;
   const start = async (settings: readonly string[], from?: PostgresServer) => {
@@ -107,7 +116,8 @@ export async function deployPostgres(version: PostgresVersion, options: Postgres
           input,
           env: { PGPASSWORD: password },
         });
-      // Without owners in the dump, each object belongs to the role that restores it. Pools reset a session before they lend it.
+      // Without owners in the dump, each object belongs to the role that restores it. `discard all` imitates a
+      // connection pool, which resets a session before it reuses it.
       const dump = await run('pg_dump', '--schema=shop --no-owner --clean --if-exists shop');
       await run('psql', '-Xq -v ON_ERROR_STOP=1 restored', `discard all;\n${dump}`);
       return linesOf(await run('pg_dump', 'restored'));
@@ -133,6 +143,10 @@ async function createShop(server: PostgresServer, owner: string, admin: string):
   await psql(server, `\\c shop\n${SHOP}`, owner);
 }
 
+/**
+ * Returns the server's configuration files, its non-default settings, and a full dump. The dump omits what a rotation
+ * may change: the issuer's additional logins, and the owner's password and expiry time.
+ */
 async function snapshot(version: PostgresVersion, server: PostgresServer, owner: string) {
   const dump = await runClient(version, 'pg_dumpall', `-h ${server.dir} -p ${server.port} -U postgres`);
   const files = globSync(join(server.dir, 'data/{,conf.d/}*.conf')).sort();
@@ -147,7 +161,7 @@ async function snapshot(version: PostgresVersion, server: PostgresServer, owner:
   };
 }
 
-/** Without comments, and without the random key of each dump. */
+/** Splits a dump into lines, without blank lines, comments, and the random key that differs in each dump. */
 function linesOf(dump: string): string[] {
   return dump.split('\n').filter((line) => !/^(?:$|--|\\(?:un)?restrict )/.test(line));
 }
@@ -168,6 +182,7 @@ function urlOf({ user, password }: Account, port: number): string {
   return `postgresql://${user}:${password}@127.0.0.1:${port}/shop`;
 }
 
+/** Opens a session. Returns `undefined` if the server refuses the login, and throws on any other failure. */
 async function logIn(connectionString: string): Promise<Session | undefined> {
   const client = new pg.Client({ connectionString }).on('error', () => undefined);
   try {

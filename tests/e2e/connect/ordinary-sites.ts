@@ -1,14 +1,22 @@
-/** Sites as teams have them before Rollcall, with requests that show what each one does. `<NAME>` is a placeholder. */
+/**
+ * Typical nginx, HAProxy and Caddy configurations from before Rollcall is installed, each with requests that exercise
+ * it. `unchanged-sites.test.ts` sends the requests before and after the edits of `rollcall service add`, and expects
+ * the same results.
+ *
+ * The test replaces the placeholders in angle brackets: `<NAME>` and `<PORT>` with the site's name and port, `<DIR>`
+ * with a temporary directory, `<PEM>` with a file that contains a certificate and its key, and `<APP>`, `<TLS>`,
+ * `<GRPC>`, `<UWSGI>` and `<FASTCGI>` with the addresses of backends that echo the request.
+ */
 import type { ProxyName } from '../harness/proxies.ts';
 
 export interface SiteRequest {
   readonly path: string;
-  /** With a valid token. The default is 200. */
+  /** The expected status if the request carries a valid token. The default is 200. */
   readonly status?: number;
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string;
-  /** The index of the service whose token it needs, or `null` for none. The default is the first. */
+  /** The index in `urls` of the service whose token the request needs, or `null` for no token. The default is 0. */
   readonly service?: number | null;
 }
 
@@ -16,12 +24,14 @@ export interface OrdinarySite {
   readonly name: string;
   readonly config: string;
   readonly requests: readonly SiteRequest[];
-  /** The `--url` of each service. The default is one, for the first request. */
+  /** The `--url` of each service. By default there is one service, at the path of the first request. */
   readonly urls?: readonly string[];
+  /** The paths that can be requested without a token. */
   readonly exemptPaths?: readonly string[];
 }
 
 const get = (path: string, more: Partial<SiteRequest> = {}): SiteRequest => ({ path, ...more });
+/** Describes a request that needs no token. */
 const open = (path: string, more: Partial<SiteRequest> = {}): SiteRequest => ({ path, service: null, ...more });
 const BASIC = { authorization: `Basic ${btoa('ops:secret')}` };
 const SESSION = { cookie: 'session=1' };
@@ -52,6 +62,7 @@ const twoSecrets = {
   requests: [get('/api/x'), get('/admin/x', { service: 1 }), open('/', { headers: BASIC })],
 };
 const privateCa = { name: 'private-ca', urls: ['https://localhost:<PORT>/'], requests: [get('/')] };
+/** Paths that resemble the exempt path `/up.txt`, but must still require a token. */
 const LOOKALIKES = [
   '/up.txt/',
   '/up.txt/../x',
@@ -261,7 +272,7 @@ const caddy: readonly OrdinarySite[] = [
 
 export const ordinarySites: Readonly<Record<ProxyName, readonly OrdinarySite[]>> = { nginx, haproxy, caddy };
 
-/** Each site has a file in the directory `sites`. */
+/** The main configuration file of each proxy. Each site is in a file of its own in the directory `sites`. */
 export const mainFiles: Readonly<Record<ProxyName, string>> = {
   nginx: `daemon off; master_process off; pid <DIR>/pid; error_log <DIR>/site.log warn; events {}
 http {

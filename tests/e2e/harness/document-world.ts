@@ -1,6 +1,9 @@
 /**
- * Runs a page's commands in a temporary directory, and preserves exported variables between them. Hubs and agents run
- * in the background; the next command waits until they respond. Ports 7400 to 7499 map to free ports.
+ * Runs the commands of a documentation page, as parsed by `documents.ts`, so that tests can check that the page works.
+ *
+ * The commands run in a temporary directory, and exported variables carry over from one command to the next. `hub
+ * start` and `agent start` run in the background, and the next command waits until the process responds. Ports 7400 to
+ * 7499 are mapped to free ports, and are mapped back in the output.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -20,8 +23,12 @@ import { sleep, waitUntil } from './wait-until.ts';
 
 export interface DocumentWorld {
   readonly dir: string;
-  /** Runs the block and returns its output. Throws on an unexpected exit code. */
+  /**
+   * Runs the block and returns its output, with the ports and the directory that the page shows. Throws on an
+   * unexpected exit code.
+   */
   readonly run: (block: Block) => Promise<string>;
+  /** Stops all hubs and agents, checks their log files for internal errors, and deletes the directory. */
   readonly close: () => Promise<void>;
 }
 
@@ -34,6 +41,7 @@ const TIMEOUT_MS = 60_000;
 const STEP_MS = 120_000;
 const PRIVATE = { mode: 0o600 } as const;
 
+/** Creates an empty temporary directory, and a shell environment in which `rollcall` runs the code under test. */
 export async function createDocumentWorld(): Promise<DocumentWorld> {
   const dir = realpathSync(mkdtempSync(join(tmpdir(), 'rc-docs-')));
   const ports = new Map<string, string>();
@@ -57,6 +65,7 @@ export async function createDocumentWorld(): Promise<DocumentWorld> {
   const run = async (command: string): Promise<Ran> =>
     ended(shell(`${command}\nend=$?\nexport -p > .shell/env\nexit $end`));
 
+  /** Replaces the ports and the directory that a page shows with those of this test. */
   const toReal = async (text: string): Promise<string> => {
     for (const [, shown = ''] of text.matchAll(SHOWN_PORTS)) {
       if (!ports.has(shown)) ports.set(shown, String(await freePort()));
@@ -64,12 +73,14 @@ export async function createDocumentWorld(): Promise<DocumentWorld> {
     return text.replaceAll(SHOWN_PORTS, (_all, shown: string) => `:${ports.get(shown)}`).replaceAll(SHOWN_DIR, dir);
   };
 
+  /** Reverses `toReal`. */
   const toShown = (text: string): string =>
     [...ports].reduce(
       (shown, [port, real]) => shown.replaceAll(`:${real}`, `:${port}`),
       text.replaceAll(dir, SHOWN_DIR),
     );
 
+  /** Returns the command to run for a step, with real ports and paths, and with a fingerprint in place of `FULL`. */
   const replace = async (step: Step): Promise<string> => {
     const command = (await toReal(step.command)).replace(/^npm start(?: --)?/, () => npmStart());
     if (!/\bFULL\b/.test(command)) return command;
@@ -96,13 +107,19 @@ export async function createDocumentWorld(): Promise<DocumentWorld> {
 
   const isHubUp = async (place: string) => (await ask(`${place}/operator.sock`, '/v1/status')).status === 200;
 
-  /** An agent that joins gets its certificate after its first heartbeat, sooner than a reader can type. */
+  /**
+   * Returns whether the hub has answered the agent and, if the agent is joining, whether it has its certificate. The
+   * certificate arrives just after the first heartbeat. A reader types too slowly to notice that, but a test must wait.
+   */
   const isAgentConnected = async (place: string, joins: boolean) => {
     const status = (await ask(`${place}/agent.sock`, '/v1/status')).json<AgentStatusAnswer>();
     return status.lastAnswerAt !== null && (!joins || status.certificateExpiresAt !== undefined);
   };
 
-  /** `fits` checks the output of a command that is expected to fail. */
+  /**
+   * Runs one command and returns its output. Throws on an unexpected exit code. If the step is retried and is expected
+   * to fail, `fits` decides whether the output shows the expected failure.
+   */
   const runStep = async (step: Step, fits: (printed: string) => boolean = () => true): Promise<string> => {
     const command = await replace(step);
     if (isBackground(command) && step.exit === 0) {
@@ -166,6 +183,7 @@ export async function createDocumentWorld(): Promise<DocumentWorld> {
   };
 }
 
+/** Returns whether the command starts a hub or an agent, and so keeps running until it is stopped. */
 export function isBackground(command: string): boolean {
   return /^rollcall (?:hub|agent) start\b(?!.* --help)/.test(command);
 }
@@ -186,6 +204,7 @@ interface Ran {
   readonly both: string;
 }
 
+/** Collects the child's output until it exits. Kills the child if it runs for longer than `STEP_MS`. */
 function ended(child: ChildProcess): Promise<Ran> {
   let stdout = '';
   let both = '';
@@ -235,7 +254,10 @@ function createBackground(child: ChildProcess): Background {
   };
 }
 
-/** Skips the bootstrap, which must not reinstall packages during a test. */
+/**
+ * Returns the command behind `npm start`. Running it directly skips npm's bootstrap step, which must not reinstall
+ * packages during a test.
+ */
 function npmStart(): string {
   const { scripts } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as {
     scripts: Record<string, string>;

@@ -1,6 +1,8 @@
 /**
- * Parses the commands of a documentation page. A `sh` block has one command per line, with backslash continuations.
- * A `text` block directly below it is the expected output. Marks above a block are invisible on the rendered page:
+ * Parses the commands of a documentation page, so that tests can run them (see `document-world.ts`). A `sh` block
+ * contains one command per line, with backslash continuations. A `text` block directly below it is the expected output.
+ *
+ * Marks are HTML comments above a block, which are invisible on the rendered page. They control how the block runs:
  *
  *     <!-- run: exit 3 -->                  the last command exits with this code instead of 0
  *     <!-- run: until exit 0 -->            the same, but retries each command, as a reader would. A command that is
@@ -8,7 +10,8 @@
  *     <!-- run: FULL of ./agent-1 -->       replaces FULL with that agent's fingerprint
  *     <!-- run: not here: REASON -->        skips the block
  *
- * The other marks do something that the reader must do too, so the text above them has to say it (`findHiddenSteps`):
+ * The following marks perform a step that the reader must perform too, so the visible text above them must describe
+ * it. `findHiddenSteps` checks that.
  *
  *     <!-- run: hub agent-1 agent-2 -->     starts over with the commands of docs/guides/sandbox.md and these hosts
  *     <!-- run: stop ./agent-1 -->          stops the process that uses this directory
@@ -20,23 +23,29 @@
  *     <!-- tested by tests/e2e/quickstart.main.test.ts -->
  */
 
+/** One command of a block. */
 export interface Step {
   readonly command: string;
   /** The line on which the command starts. */
   readonly line: number;
   /** The expected exit code. */
   readonly exit: number;
+  /** Whether the command is retried until it gives the expected result, because of an `until exit` mark. */
   readonly isWaitedFor: boolean;
+  /** The flags of the block's `with` mark. The block's last `command` already includes them. */
   readonly extraFlags: string;
   /** State directory of the agent whose fingerprint replaces FULL. */
   readonly fullOf: string | undefined;
 }
 
+/** A code block of a page, together with the marks above it. */
 export interface Block {
   readonly steps: readonly Step[];
+  /** The directories whose hub or agent is stopped before the commands run. */
   readonly stops: readonly string[];
   /** If set, a new sandbox with these hosts starts first. */
   readonly fleet: readonly string[] | undefined;
+  /** If set, the reason why the block's commands are skipped. */
   readonly notRun: string | undefined;
   /** A file to write first. */
   readonly file: { readonly path: string; readonly text: string } | undefined;
@@ -48,13 +57,14 @@ export interface Block {
   readonly indent: string;
 }
 
-/** Throws on an unknown mark. */
+/** Returns the page's `sh` blocks and the blocks that are marked as files, in page order. Throws on an unknown mark. */
 export function readBlocks(text: string): readonly Block[] {
   const files = [...text.matchAll(FILE)].map((match) => ({ at: match.index, block: toFile(match) }));
   const commands = [...text.matchAll(BLOCK)].map((match) => ({ at: match.index, block: toBlock(text, match) }));
   return [...files, ...commands].sort((a, b) => a.at - b.at).map(({ block }) => block);
 }
 
+/** Returns the path in the page's `tested by` mark, or `undefined` if the page has no such mark. */
 export function readTestedBy(text: string): string | undefined {
   return /^<!-- tested by (\S+) -->$/m.exec(text)?.[1];
 }
@@ -72,6 +82,7 @@ export function findHiddenSteps(text: string): readonly string[] {
   });
 }
 
+/** For each kind of mark, a word that the visible text must contain in addition to the mark's arguments. */
 const REQUIRED_WORD: Readonly<Record<string, string>> = { hub: 'sandbox.md', stop: 'stop' };
 const BLOCK = /((?:^ *<!-- run: [^\n]+ -->\n)*)^( *)```sh\n([\s\S]*?)\n\2```(?:\n\n\2```text\n([\s\S]*?)\n\2```)?/gm;
 const FILE = /^<!-- run: file (\S+) -->\n```\w+\n([\s\S]*?\n)```/gm;

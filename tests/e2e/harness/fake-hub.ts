@@ -1,6 +1,7 @@
 /**
- * A scriptable hub with valid keys, so that real agents trust it. Tests make it replay, forge, hang and reset. It uses
- * only core and x509, and none of the real hub's code.
+ * A scriptable HTTPS server that stands in for the hub, for testing how real agents react to a faulty or hostile hub.
+ * It has valid keys, so agents trust it and can join it. Tests set `behave` to make it replay or forge deliveries (the
+ * encrypted messages that carry secrets to a host), hang, or reset connections. It shares no code with the hub package.
  */
 import { createHash, generateKeyPairSync } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
@@ -23,11 +24,12 @@ import { createAuthority, hubId, issueCertificate } from '@rollcall/x509';
 import { freePort } from './fleet.ts';
 import { random } from './raw-host.ts';
 
-/** What to do with a heartbeat: answer it, or misbehave over the open connection. */
+/** Handles a heartbeat, either by answering it or by misbehaving on the open connection. */
 export type Behave = (heartbeat: ReceivedHeartbeat, response: ServerResponse, request: IncomingMessage) => void;
 
 export interface ReceivedHeartbeat {
   readonly host: string;
+  /** The whole `Authorization` header. */
   readonly bearer: string;
   readonly body: HeartbeatBody;
   /** From `performance.now()`. */
@@ -36,23 +38,30 @@ export interface ReceivedHeartbeat {
 
 export interface FakeHub {
   readonly url: string;
+  /** The contents of the hub-root file, from which an agent learns to trust this hub. */
   readonly trust: HubRootFile;
   readonly hubKey: HubKey;
-  /** Signed by an untrusted root. */
+  /** A hub key that is certified by a root that agents do not trust. */
   readonly untrustedKey: HubKey;
   readonly joinToken: (host: string) => string;
   readonly hubRootFile: () => string;
-  /** Every heartbeat that arrived, oldest first. */
+  /** Every heartbeat from a host whose key is known, oldest first. */
   readonly heard: ReceivedHeartbeat[];
+  /** Handles each heartbeat in `heard`. By default it answers without deliveries. */
   behave: Behave;
-  /** The key that the host published last. */
+  /** Returns the key that the host published last. Throws if it has published none. */
   readonly hostKeyOf: (host: string) => HostPublicKey;
+  /**
+   * Builds a delivery that is encrypted to the host's key. To forge one, pass another signing key as `hubKey`, or
+   * another host's name as `as`.
+   */
   readonly seal: (host: string, assignment: AssignmentSpec, hubKey?: HubKey, as?: string) => Envelope;
-  /** Ends the connection by a TCP reset. */
+  /** Aborts the response's connection with a TCP reset. */
   readonly reset: (response: ServerResponse) => void;
   readonly close: () => Promise<void>;
 }
 
+/** The versions of the master key that a host should accept and send. `epoch` and `revision` order assignments. */
 export interface AssignmentSpec {
   readonly epoch: number;
   readonly revision: number;
@@ -60,6 +69,7 @@ export interface AssignmentSpec {
   readonly send: number;
 }
 
+/** Sends a successful heartbeat answer with these deliveries. */
 export function answerHeartbeat(
   response: ServerResponse,
   deliveries: readonly JsonValue[] = [],
@@ -76,6 +86,7 @@ export function answerHeartbeat(
   send(response, 200, body);
 }
 
+/** Generates new keys and certificates, and starts a fake hub on a free loopback port. */
 export async function createFakeHub(): Promise<FakeHub> {
   const trustDomain = 'fake.test';
   const generateKeyPair = () => generateKeyPairSync('ec', { namedCurve: 'P-256' });
@@ -151,7 +162,7 @@ export async function createFakeHub(): Promise<FakeHub> {
       );
     },
   );
-  // Below TLS: a TLS socket cannot be reset.
+  // Keep the underlying TCP sockets, because a TLS socket cannot be reset.
   server.on('connection', (socket: Socket) => sockets.set(socket.remotePort ?? 0, socket));
   await new Promise<void>((resolve) => server.listen(Number(new URL(url).port), '127.0.0.1', resolve));
   return fake;
@@ -166,6 +177,7 @@ interface Served {
   readonly hostKeys: Map<string, HostPublicKey>;
 }
 
+/** Answers requests for the trust bundle, for the time and to join. Treats any other request as a heartbeat. */
 function serve(fake: FakeHub, { request, response, text, atMs, bundle, hostKeys }: Served): void {
   if (request.url === '/v1/trust-bundle') {
     send(response, 200, bundle);
@@ -224,6 +236,7 @@ function bundleOf(certificateDer: Uint8Array): JsonValue {
   return { keys: [key], spiffe_sequence: 1, spiffe_refresh_hint: 300 };
 }
 
+/** Sends a JSON response. */
 export function send(
   response: ServerResponse,
   status: number,

@@ -1,4 +1,7 @@
-/** Runs a hub, agents and CLI commands as real processes in a temporary directory. */
+/**
+ * The main harness of the end-to-end tests. It runs a hub (the Rollcall server), agents (the daemon on each host) and
+ * CLI commands as real processes in a temporary directory.
+ */
 import { copyFileSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type HubRootFile, parseHubRootFile, parseJoinToken } from '@rollcall/core/keys';
@@ -22,17 +25,17 @@ import { waitUntil } from './wait-until.ts';
 export { freePort };
 
 export interface FleetOptions {
-  /** The main file of another build, for the hub and for commands. */
+  /** The entry file of another Rollcall build, which then runs the hub and the commands, but not the agents. */
   readonly main?: string;
-  /** For `hub init` and `hub start`. */
+  /** Flags that select the database, for `hub init`, `hub add-replica` and `hub start`. */
   readonly databaseFlags?: readonly string[];
-  /** Makes this hub another replica of that one. */
+  /** Makes this hub another replica of the given fleet's hub. */
   readonly replicaOf?: Fleet;
-  /** For `hub start`. */
+  /** Flags for `hub start`. They replace the default, `--heartbeat 200ms`. */
   readonly hubFlags?: readonly string[];
   /** A master key to import. By default the hub generates one; `null` creates none. */
   readonly master?: Uint8Array | null;
-  /** For the hub, agents and commands. */
+  /** Environment variables for the hub, the agents and the commands. */
   readonly env?: Readonly<Record<string, string>>;
   readonly hubNodeArgs?: readonly string[];
   readonly hubEnv?: Readonly<Record<string, string>>;
@@ -40,11 +43,12 @@ export interface FleetOptions {
   readonly hubUnder?: readonly string[];
 }
 
+/** The result of a CLI command. */
 export interface Ran {
   readonly code: number | null;
   readonly stdout: string;
   readonly stderr: string;
-  /** Throws if standard output is not JSON. */
+  /** Parses standard output. Throws if it is not JSON. */
   readonly json: <T = Record<string, unknown>>() => T;
 }
 
@@ -59,31 +63,47 @@ export interface Fleet {
     readonly hubRoot: string;
     readonly offlineKey: string;
   };
+  /** Returns the hub process that was started last. */
   readonly hub: () => Child;
+  /** Starts a hub process with these additional flags, and waits until it responds. */
   readonly startHub: (...flags: readonly string[]) => Promise<Child>;
-  /** Runs a CLI command. */
+  /** Runs a CLI command. A nonzero exit code is returned, not thrown. */
   readonly rollcall: (...args: readonly string[]) => Promise<Ran>;
-  /** Calls the operator socket directly, which is cheap enough for polling. */
+  /**
+   * Calls the hub's operator socket and returns the parsed answer. Throws unless the status is 200. Unlike a CLI
+   * command, this is cheap enough for polling.
+   */
   readonly ask: <T>(method: 'GET' | 'POST' | 'PUT', path: string, body?: unknown) => Promise<T>;
+  /** Like `ask`, but returns the whole response, whatever its status. */
   readonly askRaw: (method: 'GET' | 'POST' | 'PUT', path: string, body?: unknown) => Promise<Answered>;
   readonly metrics: () => Promise<string>;
   readonly host: (id: string) => Promise<HostRow>;
+  /** Returns the status of the master key's rotation. */
   readonly rotation: () => Promise<RotationStatus>;
   /** Registers a host and returns its join token. */
   readonly addHost: (id: string, body?: Partial<AddHostBody>) => Promise<string>;
+  /** Returns the path of the state directory of a host's agent. */
   readonly stateOf: (id: string) => string;
+  /** Writes a file with mode 0600 in the temporary directory, and returns its path. */
   readonly write: (name: string, content: string | Uint8Array) => string;
   readonly startAgent: (id: string, ...flags: readonly string[]) => Child;
-  /** Adds a host and starts its agent. Resolves when it has proven a version. */
+  /** Adds a host and starts its agent. Resolves when the host has authenticated with a version of the master key. */
   readonly joinAgent: (id: string) => Promise<Child>;
   readonly agentStatus: (id: string) => Promise<AgentStatusAnswer>;
+  /** Opens the hub's database file directly. `close` closes it. */
   readonly store: () => Store;
+  /** Polls like `waitUntil`, and adds the processes' last log lines to its errors. */
   readonly waitUntil: typeof waitUntil;
-  /** The last log lines of every process. */
+  /** Returns the last log lines of every hub and agent. */
   readonly story: () => string;
+  /** Kills all hubs and agents, and deletes the temporary directory. */
   readonly close: () => Promise<void>;
 }
 
+/**
+ * Initializes and starts a hub, and by default creates its master key. The fleet has no hosts yet. If a step fails,
+ * cleans up and throws.
+ */
 export async function createFleet(options: FleetOptions = {}): Promise<Fleet> {
   const {
     databaseFlags = [],
@@ -222,10 +242,12 @@ export async function createFleet(options: FleetOptions = {}): Promise<Fleet> {
   return fleet;
 }
 
+/** Parses a join token. */
 export function readToken(text: string): ReturnType<typeof parseJoinToken> {
   return parseJoinToken(text);
 }
 
+/** Returns the JSON log lines that the process has written to standard error so far. */
 export function readLog(child: Child): readonly Readonly<Record<string, unknown>>[] {
   return child
     .stderr()
@@ -234,6 +256,7 @@ export function readLog(child: Child): readonly Readonly<Record<string, unknown>
     .map((line) => JSON.parse(line) as Record<string, unknown>);
 }
 
+/** Reads the hub's `hub-root.json`, which contains what a host needs to trust the hub. */
 export function readHubRootFile(fleet: Fleet): HubRootFile {
   return parseHubRootFile(readFileSync(fleet.files.hubRoot));
 }

@@ -1,4 +1,8 @@
-/** A temporary MySQL 8.4 or MariaDB with the database `app`, and an issuer's user from the printed set-up statements. */
+/**
+ * Runs a temporary MySQL 8.4 or MariaDB server for tests. The server has the database `app`, and the user `rollcall`
+ * for the issuer (the part of an agent that creates and disables database credentials). That user is created by the
+ * same setup statements that Rollcall prints for operators.
+ */
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -13,33 +17,39 @@ import { findServer, runTool } from './tool.ts';
 export type MysqlFlavor = 'mysql' | 'mariadb';
 
 export interface MysqlServer {
-  /** On 127.0.0.1. */
+  /** The TCP port on 127.0.0.1. */
   readonly port: number;
   readonly socket: string;
   readonly dir: string;
+  /** The settings with which an issuer connects to this server. */
   readonly settings: { readonly mysql: string; readonly password_file: string };
-  /** As root. Takes several statements. */
+  /** Runs one or more statements as root. */
   query<Row>(text: string): Promise<Row[]>;
   /** Creates a user with all privileges on `app`, and returns its URL. */
   addLogin(user: string): Promise<string>;
+  /** Kills the server if it is running, and starts it again with these additional flags. */
   restart(flags?: readonly string[]): Promise<void>;
   /** Runs a script in the `mariadb` client, which stops at the first error. */
   runScript(script: string, user?: string): Promise<void>;
-  /** Starts a server that replays everything since this one was initialized. Stop it first. */
+  /**
+   * Starts a replica that replays everything since this server was initialized. Stop the replica before this server.
+   */
   startReplica(flags?: readonly string[]): Promise<Running>;
-  /** Ends the server in good order. `restart` starts it again. */
+  /** Shuts the server down cleanly. `restart` starts it again. */
   shutDown(): Promise<void>;
+  /** Kills the server and deletes its files. */
   stop(): Promise<void>;
 }
 
 export type Running = Pick<MysqlServer, 'port' | 'socket' | 'query' | 'restart' | 'shutDown' | 'stop'>;
 
 export interface MysqlOptions {
-  /** For each start. `--defaults-file` must be first. */
+  /** Server flags for every start. `--defaults-file`, if present, must be first. */
   readonly flags?: readonly string[];
   readonly database?: string;
+  /** The issuer's `logins` setting, on which the setup statements depend. */
   readonly logins?: readonly string[];
-  /** Who runs the set-up statements in place of root, and the statements that create this user. */
+  /** The user that runs the setup statements instead of root, and the statements that create this user. */
   readonly admin?: { readonly user: string; readonly creation: string };
 }
 
@@ -50,11 +60,12 @@ const lightFlags = {
   mariadb: ['--innodb-log-file-size=4M', '--debug-no-sync'],
 };
 
+/** Returns whether the server program of this flavor is installed. */
 export function hasMysql(flavor: MysqlFlavor): boolean {
   return programs[flavor] !== undefined;
 }
 
-/** One short connection. */
+/** Opens a connection, runs the statements, closes the connection, and returns the rows. */
 export async function queryMysql<Row>(to: string | ConnectionOptions, text: string): Promise<Row[]> {
   const options = typeof to === 'string' ? { uri: to } : to;
   const connection = await createConnection({ allowPublicKeyRetrieval: true, multipleStatements: true, ...options });
@@ -65,12 +76,13 @@ export async function queryMysql<Row>(to: string | ConnectionOptions, text: stri
   }
 }
 
+/** Starts a new server on a free port, and resolves once it is set up. Throws with its log if it does not start. */
 export async function startMysqlServer(flavor: MysqlFlavor, options: MysqlOptions = {}): Promise<MysqlServer> {
   const { database = 'app', logins, admin } = options;
   const dir = mkdtempSync(`${tmpdir()}/rc-mysql-`);
   await initialize(flavor, `${dir}/empty`);
   const copy = (name: string): string => {
-    // auto.cnf has the server's identity.
+    // auto.cnf contains the server's UUID, which must differ between a primary and its replicas.
     cpSync(`${dir}/empty`, `${dir}/${name}`, { recursive: true, filter: (path) => !path.endsWith('auto.cnf') });
     return `${dir}/${name}`;
   };
@@ -135,6 +147,7 @@ async function initialize(flavor: MysqlFlavor, data: string): Promise<void> {
   if (code !== 0) throw new Error(stderr);
 }
 
+/** Starts a server on an initialized data directory, and returns a handle that stays valid across restarts. */
 async function keepRunning(
   flavor: MysqlFlavor,
   data: string,
@@ -162,6 +175,7 @@ async function keepRunning(
   };
 }
 
+/** Starts one server process, and waits until it answers a query. Throws with its error log if it does not. */
 async function run(
   flavor: MysqlFlavor,
   data: string,
@@ -173,7 +187,7 @@ async function run(
   const log = `${data}.err`;
   const address = ['--bind-address=127.0.0.1', `--port=${port}`, `--socket=${socketPath}`, `--server-id=${port}`];
   const files = [`--user=${userInfo().username}`, `--log-error=${log}`, '--log-bin=binlog', '--sync-binlog=0'];
-  // The shell ends the server when its input closes, so also if the test is killed.
+  // The shell kills the server when its standard input closes, which also happens if the test process is killed.
   const watch = ['-c', '"$@" & read -r _; kill -9 $!; wait', 'sh', programs[flavor] ?? ''];
   const child = spawn('/bin/sh', [...watch, defaults, ...flagsOf(flavor, data), ...address, ...files, ...more], {
     stdio: ['pipe', 'ignore', 'ignore'],

@@ -1,4 +1,9 @@
-/** Runs nginx, HAProxy and Caddy with the configuration that `service add` generates, or with the documented check call. */
+/**
+ * Runs nginx, HAProxy or Caddy in front of a test service, so that the proxy checks the shared token of each request.
+ * The proxy uses one of two configurations: the one that `rollcall service add` generates, which reads the accepted
+ * tokens from a token file that the agent writes, or the one in docs/reference/services.md, which asks the agent about
+ * each request (a check call).
+ */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { chmodSync, closeSync, existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -13,33 +18,37 @@ export type ProxyName = (typeof proxyNames)[number];
 export interface PreparedProxy {
   readonly port: number;
   readonly tokenFile: string;
+  /** The path of the access log. */
   readonly log: string;
-  /** How the agent tells the proxy about new tokens. */
+  /** The token file settings with which the agent tells the proxy about new tokens. */
   readonly reload: Readonly<Record<string, unknown>>;
   readonly start: () => ChildProcess;
+  /** The path of the main configuration file. */
   readonly config: string;
   /** Tells the running proxy to load `config` again. Resolves to what the reload command printed. */
   readonly reloadConfig: (running: ChildProcess) => Promise<string>;
-  /** The access log, the standard output and the error log. */
+  /** Returns the contents of the access log, the standard output and the error log. */
   readonly output: () => string;
 }
 
+/** Where a proxy keeps its files, where it listens, and where it forwards requests to. */
 export interface ProxyPlace {
-  /** Named after the service. */
+  /** The directory for the proxy's files. Its base name is used as the name of the service. */
   readonly dir: string;
   readonly port: number;
   readonly servicePort: number;
   /** The header with the token. */
   readonly header: string;
-  /** If set, the proxy asks the agent at this socket instead of reading a map. */
+  /** If set, the proxy asks the agent at this socket instead of reading the token file. Not supported for HAProxy. */
   readonly checkSocket?: string;
 }
 
+/** Returns, for each proxy, either the path of its program or the reason why it is unavailable. */
 export async function findProxies() {
   return { nginx: await findNginx(), haproxy: await findHaproxy(), caddy: await findCaddy() };
 }
 
-/** Writes the proxy's configuration and reload script. */
+/** Writes the proxy's configuration and reload script, and returns a handle. Does not start the proxy. */
 export function prepareProxy(name: ProxyName, program: string, place: ProxyPlace): PreparedProxy {
   const { dir, port } = place;
   mkdirSync(join(dir, 'temp'), { recursive: true, mode: 0o700 });
@@ -72,7 +81,8 @@ export function prepareProxy(name: ProxyName, program: string, place: ProxyPlace
   writeFileSync(config, configurations[name](place, block));
   const command = commands[name](program, place);
   const reload = join(dir, 'reload');
-  // Old workers accept requests for a moment longer. In a fleet, the hub waits for the probe of the service, which comes later.
+  // The script sleeps because old workers keep accepting requests for a moment after a reload. A real fleet needs no
+  // such pause, because the hub waits for the probe of the service, which comes later.
   writeFileSync(reload, `#!/bin/sh\n${command.reload.map((word) => `'${word}'`).join(' ')} && sleep 1\n`);
   chmodSync(reload, 0o700);
   return {
@@ -92,7 +102,7 @@ export function prepareProxy(name: ProxyName, program: string, place: ProxyPlace
         .map((file) => (existsSync(join(dir, file)) ? readFileSync(join(dir, file), 'utf8') : ''))
         .join(''),
     start: () => {
-      // As systemd does with StandardOutput=append.
+      // Append the output to a file, as systemd does with StandardOutput=append.
       const output = openSync(join(dir, name === 'haproxy' ? 'access.log' : 'output'), 'a');
       const errors = openSync(join(dir, 'errors'), 'a');
       const env = { PATH: process.env['PATH'], XDG_DATA_HOME: dir, XDG_CONFIG_HOME: dir };

@@ -1,6 +1,7 @@
 /**
- * A scriptable host or attacker without an agent. It sends any request that a test specifies, and decrypts and applies
- * deliveries on demand.
+ * A scriptable client of the hub's host API, with which tests play a host or an attacker without running an agent. It
+ * sends any request that a test specifies. On demand, it decrypts and applies deliveries: the encrypted messages that
+ * carry an assignment, which lists the versions of a secret that the host should accept and send.
  */
 import { randomBytes } from 'node:crypto';
 import { encodeBase64url } from '@rollcall/core/bytes';
@@ -19,32 +20,36 @@ import { type Fleet, readToken } from './fleet.ts';
 
 export const random = (n: number): Uint8Array => Uint8Array.from(randomBytes(n));
 
-/** Ends in a non-whitespace byte, because importing trims trailing whitespace. */
+/** Returns a random master key. Its last byte is not whitespace, because importing trims trailing whitespace. */
 export const randomMaster = (): Uint8Array => Uint8Array.from([...random(47), 0x2a]);
 
 export interface HeartbeatOptions {
-  /** Defaults to the host's current bearer. */
+  /** The token to authenticate with. Defaults to the host's current bearer token. */
   readonly bearer?: string;
+  /** The public key to publish. Defaults to the host's own key, and `null` publishes none. */
   readonly hostKey?: HostKeyPair | { readonly suite: string; readonly public: string } | null;
+  /** Fields that override those of the default body. */
   readonly body?: Partial<HeartbeatBody>;
+  /** Replaces both authentication headers. */
   readonly headers?: readonly (readonly [string, string])[];
 }
 
 export interface RawHost {
   readonly id: string;
   hostKey: HostKeyPair;
-  /** The applied assignment of the master key. */
+  /** The assignment of the master key that the host applied last. */
   held: Assignment | undefined;
+  /** Sends one heartbeat, and returns the answer without applying its deliveries. */
   readonly heartbeat: (options?: HeartbeatOptions) => Promise<Answered>;
-  /** Redeems a token, and by default applies the first deliveries. */
+  /** Joins with a join token, and by default applies the first deliveries. */
   readonly join: (token: string, options?: JoinOptions) => Promise<Answered>;
-  /** Opens the deliveries of an answer as an agent would. Nothing is applied. */
+  /** Verifies and decrypts the deliveries of an answer as an agent would, without applying them. */
   readonly open: (answer: Answered, context?: OpenContext) => readonly OpenedDelivery[];
   /** Decrypts and applies deliveries. Returns whether any was new. */
   readonly take: (answer: Answered) => boolean;
-  /** Sends heartbeats and applies deliveries until none is due. */
+  /** Sends heartbeats and applies deliveries until nothing new arrives. Throws on a refusal, or after 20 heartbeats. */
   readonly settle: () => Promise<void>;
-  /** The current bearer. Throws if the host has none. */
+  /** Returns the host's current bearer token. Throws if the host has none. */
   readonly bearer: () => string;
   /** Simulates an agent restart. */
   readonly restart: () => void;
@@ -53,6 +58,7 @@ export interface RawHost {
 export interface JoinOptions {
   readonly hostKey?: HostKeyPair;
   readonly instance?: Uint8Array;
+  /** Whether to apply the deliveries in the answer. The default is `true`. */
   readonly applies?: boolean;
 }
 
@@ -63,11 +69,15 @@ export interface OpenContext {
   readonly afresh?: boolean;
 }
 
+/** Derives the bearer token with which a host authenticates its heartbeats under this master key. */
 export function bearerOf(master: Uint8Array, host: string, incarnation: number): string {
   return encodeToken('rcb', deriveHostKey(master, 'heartbeat', host, incarnation));
 }
 
-/** `hubRoot` comes from a join token or the hub-root file. */
+/**
+ * Creates a host with a new host key, without contacting the hub. `hubRoot` is the root public key, from a join token
+ * or the hub-root file. The host uses `bearer` until it has applied an assignment.
+ */
 export function createRawHost(fleet: Fleet, id: string, hubRoot: Uint8Array, bearer?: string): RawHost {
   let instance = random(16);
   let seq = 0;
@@ -164,7 +174,7 @@ export function createRawHost(fleet: Fleet, id: string, hubRoot: Uint8Array, bea
   return host;
 }
 
-/** Puts a host in the registry and joins it. */
+/** Adds a host to the hub, joins it, and applies all its deliveries. Throws if the hub refuses a step. */
 export async function joinRawHost(fleet: Fleet, id: string): Promise<RawHost> {
   const token = await fleet.addHost(id);
   const host = createRawHost(fleet, id, readToken(token).root);
@@ -174,11 +184,12 @@ export async function joinRawHost(fleet: Fleet, id: string): Promise<RawHost> {
   return host;
 }
 
-/** Fingerprints of the keys that the deliveries of an answer are sealed to. */
+/** Returns the fingerprints of the host keys to which the deliveries of an answer are encrypted. */
 export function recipientsIn(answer: Answered): readonly string[] {
   return answer.json<HeartbeatAnswer>().deliveries.map(({ recipient }) => recipient);
 }
 
+/** Returns the public half of a host key, in the form in which requests carry it. */
 export function toPublished({ public: key }: HostKeyPair): { readonly suite: string; readonly public: string } {
   return { suite: key.suite, public: encodeBase64url(key.bytes) };
 }

@@ -1,7 +1,12 @@
 /**
- * The conformance table: how every way to check the shared token in a service behaves. `start` resolves when the service
- * listens. The service answers `version N` to an accepted request, and the token that it would send itself at `/send`.
- * `/events` and `/socket` stay open, and `/crowd` checks the token for 11,000 different callers.
+ * The conformance cases for code that checks a shared token inside a service, such as Rollcall's libraries.
+ * `services.ts` selects the cases for each test service, and `conformance.main.test.ts` runs them against a fake agent,
+ * which writes the token file and receives usage reports.
+ *
+ * Each test service answers an accepted request with `version N`, and has these special paths:
+ * - `/send` returns the token that the service itself would send.
+ * - `/events` and `/socket` open an event stream and a WebSocket that stay open.
+ * - `/crowd` checks the token on behalf of 11,000 different callers.
  */
 
 import { rmSync } from 'node:fs';
@@ -12,7 +17,7 @@ import type { Use } from './fake-agent.ts';
 import { type FakeAgent, tokenOf, withdrawnText } from './fake-agent.ts';
 
 const REFUSED = '401 application/json {"error":"node token invalid"}';
-/** A service reads its tokens again after a second. */
+/** Long enough for a service to notice a changed token file, which it reads again after one second. */
 const READ_AGAIN_MS = 1_100;
 const old = tokenOf(1);
 const current = tokenOf(2);
@@ -20,16 +25,20 @@ const random = tokenOf(999);
 
 /** A minimal valid token file. */
 const whole = JSON.stringify({ send: 2, accept: [{ version: 2, token: current }] });
+/** Invalid token files: one is empty, one accepts no tokens, and one is truncated. */
 const unusable = ['', '{"send":2,"accept":[]}', whole.slice(0, -3)];
 
-/** One case: the agent's side, and one service. */
+/** What one case works with: a fake agent, and one service. */
 export interface World {
   readonly agent: FakeAgent;
+  /** Starts the service, and resolves when it listens. */
   readonly start: () => Promise<void>;
   /**
-   * `headers` alternates names and values. Returns the body on success, and otherwise status, content type and body.
+   * Sends a request. `headers` alternates names and values. Returns the body on success, and otherwise the status, the
+   * content type and the body.
    */
   readonly ask: (headers: readonly string[], path?: string) => Promise<string>;
+  /** Like `ask`, with the token in the `X-Node-Token` header. */
   readonly send: (token: string, userAgent?: string) => Promise<string>;
   readonly port: () => number;
   readonly stderr: () => string;
@@ -37,7 +46,7 @@ export interface World {
 
 export type Cases = Readonly<Record<string, (world: World) => Promise<void>>>;
 
-/** For every way to check a token. */
+/** The cases for every service, including one that checks tokens without a Rollcall library. */
 export const checkCases: Cases = {
   'accepts both versions, and tells the application which': async ({ agent, start, ask, send }) => {
     agent.write({ accept: [2, 1] });
@@ -111,7 +120,7 @@ export const checkCases: Cases = {
   },
 };
 
-/** For every server with a library. */
+/** The cases for every server that uses a Rollcall library. */
 export const serverCases: Cases = {
   'accepts a token of 4 kB with every allowed character': async ({ agent, start, ask }) => {
     const token = Array.from({ length: 4_096 }, (_, at) => String.fromCharCode(0x21 + (at % 94))).join('');
@@ -194,11 +203,15 @@ export const serverCases: Cases = {
   },
 };
 
-/** For servers that have WebSockets. */
+/** The cases for servers that support WebSockets. */
 export const socketCases: Cases = {
   'reports an open WebSocket, and ends it with its version': (world) => followStreams(world, '/socket'),
 };
 
+/**
+ * Checks that an open stream is reported repeatedly as a use of its version, and that the service closes it when that
+ * version is disabled or the token is withdrawn from the host.
+ */
 async function followStreams({ agent, start, port }: World, path: StreamPath): Promise<void> {
   agent.write({ accept: [2, 1] });
   await start();
@@ -224,7 +237,10 @@ async function followStreams({ agent, start, port }: World, path: StreamPath): P
   await waitUntil('a withdrawal has ended the other stream', () => !fresh.isOpen());
 }
 
-/** For one server with each library: all servers share the code that reads the file and reports usage. */
+/**
+ * The cases that run on only one server for each library, because all its servers share the code that reads the token
+ * file and reports usage.
+ */
 export const libraryCases: Cases = {
   'challenges a caller that sends no Basic password': async ({ agent, start, port }) => {
     agent.write(JSON.stringify({ ...JSON.parse(whole), header: 'Authorization', basicUser: '' }));
@@ -291,7 +307,7 @@ export const libraryCases: Cases = {
     agent.status = 0;
     const startedAt = performance.now();
     for (let count = 0; count < 20; count += 1) expect(await send(current, `app/${count}`)).toBe('version 2');
-    // One report would take 5 seconds.
+    // If the service waited for even one report, that would take 5 seconds.
     expect(performance.now() - startedAt).toBeLessThan(4_000);
   },
 

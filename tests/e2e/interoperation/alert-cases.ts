@@ -1,25 +1,31 @@
-/** For each alert in deploy/prometheus: a scenario in which only that alert fires, and a similar one in which none does. */
+/**
+ * The test cases for the alert rules in deploy/prometheus, which `prometheus.main.test.ts` runs with `promtool test
+ * rules`. Each case has a scenario in which only its alert fires, and a similar scenario in which no alert fires.
+ */
 
 /**
- * In the notation of `promtool test rules`, a value a minute. The replicas `a` and `b` of the job `rollcall` both export
- * each series, unless it names an instance or a job.
+ * Maps each series to its values, one per minute, in the notation of `promtool test rules`. The hub replicas `a` and
+ * `b` of the job `rollcall` both export each series, unless its labels specify an instance or a job.
  */
 export type SeriesByName = Readonly<Record<string, string>>;
 
-/** `series` replaces the same series of a healthy hub. */
+/** A situation that differs from `healthy` in some series. */
 export interface Scenario {
+  /** Describes the situation, for the test's title. */
   readonly when: string;
+  /** These series are added to those of `healthy`, and replace any with the same name. */
   readonly series: SeriesByName;
 }
 
 export interface AlertCase {
   readonly alert: string;
+  /** The labels that the firing alert must have. */
   readonly labels: Readonly<Record<string, string>>;
-  /** How long both scenarios run. */
+  /** The simulated time at which the alerts are checked, in both scenarios. */
   readonly at: string;
   /** The evaluation interval, if a minute would make the test slow. */
   readonly every?: string;
-  /** The expanded texts, if they are more than labels. */
+  /** The expected texts of the alert. Needed only if its templates do more than insert labels. */
   readonly annotations?: { readonly summary: string; readonly description: string };
   readonly fires: Scenario;
   readonly silent: Scenario;
@@ -67,7 +73,10 @@ export const healthy: SeriesByName = {
   'rollcall_clock_skew_seconds_bucket{le="+Inf"}': '0+600x1500',
 };
 
-/** A secret past its period, whose rotation has waited for five quiet windows. */
+/**
+ * A secret that is older than its rotation period, and whose rotation has been in the observe phase for five quiet
+ * windows. A quiet window is the time for which the old version must be unused before it can be disabled.
+ */
 const endlessWait: SeriesByName = {
   'rollcall_secret_age_seconds{secret="api"}': '3500000+60x500',
   'rollcall_secret_period_seconds{secret="api"}': '2592000x500',

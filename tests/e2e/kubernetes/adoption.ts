@@ -1,4 +1,8 @@
-/** What teams do to annotated Secrets. The hub and the agent are plain processes, which cost less than pods. */
+/**
+ * A scenario of `cluster.test.ts` that tests adoption, in which the hub takes over the token in an annotated Kubernetes
+ * Secret. It adopts Secrets, rotates the token, replaces the agent, and then releases Secrets from Rollcall's
+ * management. The hub and the agent run as plain processes, which cost less than pods.
+ */
 
 import { connectKubernetes, pathOf } from '@rollcall/platforms/adapters/kubernetes';
 import type { Secret } from '@rollcall/platforms/internal/kubernetes-objects';
@@ -17,7 +21,7 @@ interface Event {
   readonly message: string;
 }
 
-/** A `place` is `NAMESPACE/NAME`. */
+/** What the steps of the scenario share. A `place` identifies a Secret as `NAMESPACE/NAME`. */
 interface Scene extends Pick<TestCluster, 'kubectl' | 'apply'> {
   readonly fleet: Fleet;
   readonly dataOf: (place: string) => Promise<Record<string, string>>;
@@ -26,6 +30,7 @@ interface Scene extends Pick<TestCluster, 'kubectl' | 'apply'> {
   readonly until: Fleet['waitUntil'];
 }
 
+/** Runs the whole scenario, and finally checks that no token appears in Events or in the last log lines. */
 export async function adoption({ kubectl, apply, shell, until: wait }: TestCluster): Promise<void> {
   const env = { KUBECONFIG: await shell('printf %s "$KUBECONFIG"') };
   const fleet = await createFleet({ hubFlags: ['--heartbeat', '1s', '--quiet-window', '2s'], env });
@@ -63,6 +68,7 @@ function secret(name: string, stringData: object, metadata: object = { annotatio
 
 const apiData = { send: `${OLD}\n`, list: OLD, password: 'theirs' };
 
+/** Applies a fleet file that lets the secret `till` be adopted from these Kubernetes Secrets only. */
 async function allow({ fleet }: Scene, ...places: readonly string[]): Promise<void> {
   const till = {
     adopt_from: places.map((one) => `kubernetes://${one}`),
@@ -73,7 +79,10 @@ async function allow({ fleet }: Scene, ...places: readonly string[]): Promise<vo
   expect(await fleet.rollcall('apply', '-f', file)).toMatchObject({ code: 0 });
 }
 
-/** Returns the step that replaces the agent, first with its state and then without. */
+/**
+ * Starts an agent, and checks which Secrets it adopts and which it refuses. Returns a later step, which first restarts
+ * the agent with its state, and then replaces it with a new host.
+ */
 async function adopt(scene: Scene): Promise<(current: string) => Promise<void>> {
   const { fleet, kubectl, apply, dataOf, eventsOf, until, untilEvent } = scene;
   const namespaces = ['till', 'till-jobs'];
@@ -119,6 +128,7 @@ async function adopt(scene: Scene): Promise<(current: string) => Promise<void>> 
   };
 }
 
+/** Waits until the host's agent reports that all three adopted Secrets are up to date. */
 async function untilWritten({ fleet, until }: Scene, host: string): Promise<void> {
   await until(
     'three Secrets are current',
@@ -126,7 +136,9 @@ async function untilWritten({ fleet, until }: Scene, host: string): Promise<void
   );
 }
 
-/** Returns the new token. */
+/**
+ * Rotates the token, checks the contents of the Secrets in the accept phase and afterwards, and returns the new token.
+ */
 async function rotate({ fleet, dataOf, untilEvent }: Scene): Promise<string> {
   await fleet.ask('POST', '/v1/rotations', { secret: 'till', auto: 'all' });
   await untilEvent('till/api', /RotationBlocked.*phase accept.*No service is probed.*rollcall\/probe=/);
@@ -144,6 +156,10 @@ async function rotate({ fleet, dataOf, untilEvent }: Scene): Promise<string> {
   return current;
 }
 
+/**
+ * Releases one Secret by removing its annotation, and another by removing it from `adopt_from`. Checks that both keep
+ * their token, and that they stop the next rotation until an operator deals with them.
+ */
 async function release(scene: Scene, current: string): Promise<void> {
   const { fleet, kubectl, dataOf, until, untilEvent } = scene;
   await kubectl('replace -n till-jobs -f -', JSON.stringify(secret('other', { token: OLD }, {})));

@@ -1,4 +1,8 @@
-/** The life of a credential. Each case begins and ends with no rotation running. */
+/**
+ * The cases of the lifecycle suite, one for each capability that a kind of credential can have, such as rotation,
+ * rollback or deletion. `lifecycle.test.ts` runs each case for all kinds at the same time on one fleet. Each case
+ * begins and ends with no rotation running.
+ */
 import { existsSync } from 'node:fs';
 import { type Capability, whyUnsupported } from '@rollcall/core/internal/capabilities';
 import type { Calendar, RehearsalReport, RotationStatus } from '@rollcall/protocol';
@@ -7,14 +11,21 @@ import type { Credential } from './credential.ts';
 import type { Together } from './side-by-side.ts';
 
 export interface Case {
+  /**
+   * Tests a kind that has the capability. `together` waits for the other kinds, and then runs an action that affects
+   * the whole fleet only once.
+   */
   supported(credential: Credential, together: Together): Promise<void>;
-  /** For a kind that lacks the capability. Without this, no kind may lack it. */
+  /**
+   * Tests that a kind without the capability is refused with `code`. If absent, every kind must have the capability.
+   */
   refused?(credential: Credential, code: string): Promise<void>;
 }
 
 const YEARLY = '0 0 1 1 *';
 const fromNow = (ms: number): string => new Date(Date.now() + ms).toISOString();
 
+/** Returns the error code with which the hub refuses to rotate this kind, or `undefined` if it can be rotated. */
 const whyNotRotated = ({ kind }: Credential): string | undefined => whyUnsupported(kind.declaredAs, 'rotate')?.code;
 
 export const cases: Readonly<Record<Capability, Case>> = {
@@ -120,7 +131,7 @@ export const cases: Readonly<Record<Capability, Case>> = {
       // A deadline does not wait for token files and stores.
       await credential.eventually('has switched', async () => expect(await credential.held()).not.toContain(leaked));
       await credential.steer('deadline', { until: fromNow(5_000), exclude: [] });
-      // The thief keeps using the value, which must not delay its end.
+      // The thief keeps using the value, which must not delay its revocation.
       const [{ cutOff }] = await Promise.all([
         credential.reach('done'),
         credential.eventually('locks the thief out', () => credential.expectWorks(leaked, false)),
@@ -162,7 +173,8 @@ export const cases: Readonly<Record<Capability, Case>> = {
       const { world, driver, secret } = credential;
       const old = await credential.outgoing();
       const lost = world.keeper;
-      // An issuer is lost after it has created the value, so that its successor must finish what it did not begin.
+      // For a credential with an issuer, the rotation starts before the issuer's host is lost, so that the new issuer
+      // must finish a rotation that it did not begin.
       if (driver.issuer) await credential.start();
       await together(() => world.lose(lost));
       if (!driver.issuer) await credential.start();
@@ -191,13 +203,13 @@ export const cases: Readonly<Record<Capability, Case>> = {
       const path = `secrets/${secret}/delete`;
       await expectRefused(credential, 'secret_received', path);
       credential.isInterrupted = true;
-      // A driver's own way may affect the whole fleet, so it waits for the other kinds to end.
+      // A driver's `release` may affect the whole fleet, so it waits until the other kinds have finished.
       if (driver.release) await together(async () => undefined).then(driver.release);
       else await credential.post(`secrets/${secret}/participants`, { remove: ['all'] });
       const remove = () => credential.post<{ stillValid?: { versions: number[] } }>(path);
       const { stillValid } = await credential.until('is deleted', remove, ['secret_received']);
 
-      // Deleting never ends a credential in another system, and the hub must say so.
+      // Deleting a secret never revokes a credential in another system, and the hub must say so.
       expect(stillValid?.versions.length).toBe(driver.issuer && 1);
       await credential.expectWorks(value, stillValid !== undefined);
       expect(await credential.show()).toBeUndefined();
@@ -212,13 +224,19 @@ export const cases: Readonly<Record<Capability, Case>> = {
   },
 };
 
-/** Checks the refusal without waiting: `done` must not come before it. */
+/**
+ * Asserts that the old value is refused, and that only the new one works. It does not wait for the refusal, because a
+ * rotation must not be `done` while the old value still works.
+ */
 export async function expectReplaced(credential: Credential, old: string): Promise<void> {
   await credential.expectWorks(old, false);
   await credential.expectSettled();
 }
 
-/** Only a secret without an issuer returns to the old version of a finished rotation. */
+/**
+ * Finishes a rotation, and then tries to roll it back. That must succeed, except for a secret with an issuer and for
+ * the certificate authority, where it must be refused.
+ */
 async function rollBackAfterEnd(credential: Credential): Promise<void> {
   const { secret, driver, kind } = credential;
   // An auth method is disabled only once, and later cases need that rotation.
@@ -237,7 +255,10 @@ async function rollBackAfterEnd(credential: Credential): Promise<void> {
   await credential.expectSettled();
 }
 
-/** Data needs the leaked key until it is re-encrypted, so no deadline applies, and the hub keeps that key. */
+/**
+ * The leak case for an encryption key. Data needs the leaked key until it is re-encrypted, so the rotation cannot have
+ * a deadline, and the hub keeps the disabled key.
+ */
 async function reencryptAfterLeak(credential: Credential, leaked: string): Promise<void> {
   await credential.start({ reason: 'leak', deadline: fromNow(3_600_000), auto: 'to_disable' });
   await credential.reach('observe');
@@ -253,7 +274,7 @@ function expectNoStart(credential: Credential, code: string, terms: object = {})
   return expectRefused(credential, code, 'rotations', { secret: credential.secret, ...terms });
 }
 
-/** The request itself fails, and leaves nothing that could start later. */
+/** Asserts that the request fails with this code, and creates no rotation or schedule that could start later. */
 async function expectRefused(credential: Credential, code: string, path: string, body?: object): Promise<void> {
   const read = async () => [await credential.rotations(), await schedulesOf(credential)];
   const before = await read();

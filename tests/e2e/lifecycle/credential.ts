@@ -1,12 +1,16 @@
-/** One credential in the suite: the operator's steps, and the checks that all cases share. */
+/**
+ * Represents one credential in the lifecycle suite. It provides the operator's actions on the credential, and the
+ * checks that the cases in `cases.ts` share. Whatever is specific to a kind of credential is in its `Driver`.
+ */
 import type { PlanAnswer, RotationRow, RotationStatus, SecretRow } from '@rollcall/protocol';
 import { expect } from 'vitest';
 import { sleep, waitUntil, whileBlocked } from '../harness/wait-until.ts';
 import type { Driver, Kind, Terms } from './driver.ts';
 import type { World } from './world.ts';
 
-/** Faster polling would cost more than the rotations. Each new phase causes a use as well. */
+/** The interval for polling the hub. Faster polling would cost more processor time than the rotations. */
 const POLL_MS = 1_500;
+/** The interval at which `whileInUse` tries the credential. It is also tried whenever a new phase is seen. */
 const WATCH_MS = 2_000;
 
 export class Credential {
@@ -29,11 +33,15 @@ export class Credential {
 
   get = <T>(path: string): Promise<T> => this.world.fleet.ask<T>('GET', `/v1/${path}`);
   post = <T>(path: string, body?: object): Promise<T> => this.world.fleet.ask<T>('POST', `/v1/${path}`, body);
+  /** Sends an action such as `advance` or `rollback` to the credential's rotation. */
   steer = (verb: string, body: object): Promise<unknown> => this.post(`rotations/${this.secret}/${verb}`, body);
   plan = (): Promise<PlanAnswer> => this.get(`secrets/${this.secret}/plan`);
   status = (): Promise<RotationStatus> => this.get(`rotations/${this.secret}`);
 
-  /** The authority and auth methods are not listed. */
+  /**
+   * Returns the credential's row in the hub's list of secrets, or `undefined` if it is not listed. The certificate
+   * authority and auth methods are never listed.
+   */
   async show(): Promise<SecretRow | undefined> {
     return (await this.get<{ secrets: SecretRow[] }>('secrets')).secrets.find(({ name }) => name === this.secret);
   }
@@ -43,23 +51,29 @@ export class Credential {
     return rotations.filter(({ secret }) => secret === this.secret);
   }
 
+  /** Returns the distinct values that the hosts use now, and remembers them for `expectSettled`. */
   async held(): Promise<string[]> {
     const values = new Set(await Promise.all(this.world.hosts.map(async (host) => this.driver.read(host))));
     for (const value of values) this.#seen.add(value);
     return [...values];
   }
 
-  /** The value that the next rotation ends. It works, which is the control for its later refusal. */
+  /**
+   * Returns the value that the next rotation will disable. Asserts that it works now, so that its later refusal proves
+   * something.
+   */
   async outgoing(): Promise<string> {
     const value = (await this.driver.outgoing?.()) ?? (await this.held())[0] ?? '';
     await this.expectWorks(value, true);
     return value;
   }
 
+  /** Starts a rotation. */
   start(terms: Terms = {}): Promise<unknown> {
     return this.driver.start?.(terms) ?? this.post('rotations', { secret: this.secret, ...terms });
   }
 
+  /** Starts a rotation, and advances it until it is done. */
   async rotate(): Promise<void> {
     await this.start();
     await this.advanceTo('done');
@@ -69,7 +83,7 @@ export class Credential {
     return this.advanceUntil(`is in ${phase}`, ({ rotation }) => rotation.phase === phase);
   }
 
-  /** Ends each phase as soon as the hub allows it. */
+  /** Advances each phase as soon as the hub allows it, until the status satisfies `isThere`. Returns that status. */
   advanceUntil(what: string, isThere: (status: RotationStatus) => boolean): Promise<RotationStatus> {
     return this.#follow(what, isThere, async ({ rotation: { phase }, blockers, advancesAutomatically }) => {
       if (this.kind.declaredAs === 'master_key') {
@@ -80,11 +94,15 @@ export class Credential {
     });
   }
 
-  /** Leaves the phases to the hub. */
+  /** Waits until the hub has moved the rotation to this phase, without advancing it. */
   reach(phase: RotationRow['phase']): Promise<RotationStatus> {
     return this.#follow(`reaches ${phase}`, ({ rotation }) => rotation.phase === phase);
   }
 
+  /**
+   * Polls until `probe` returns a truthy value, for at most three minutes, and tolerates the errors in `refusals`. A
+   * failure includes the credential's state and the last log lines.
+   */
   async until<T>(
     what: string,
     probe: () => Promise<T | false | undefined>,
@@ -98,7 +116,7 @@ export class Credential {
     }
   }
 
-  /** Saves the processor time of using the credential while nothing happens. */
+  /** Sleeps until that time. Meanwhile, the credential is not tried, which saves processor time. */
   async idleUntil(time: Date): Promise<void> {
     this.isInterrupted = true;
     await sleep(time.getTime() - Date.now());
@@ -110,12 +128,18 @@ export class Credential {
     await this.until(what, () => check().then(() => true), ['AssertionError']);
   }
 
+  /**
+   * Asserts that every system that checks the value accepts it, or that every one refuses it if `isExpected` is false.
+   */
   async expectWorks(value: string, isExpected: boolean): Promise<void> {
     const verdicts = new Set(await this.driver.works(value));
     expect([...verdicts], `the value is ${isExpected ? 'accepted' : 'refused'} everywhere`).toEqual([isExpected]);
   }
 
-  /** Hosts use a working value, no other one works or remains, and the hub reports no trouble. */
+  /**
+   * Asserts that the values that hosts use work, that no earlier value works or remains in the other system, and that
+   * the hub reports no problem.
+   */
   async expectSettled(): Promise<void> {
     const held = await this.held();
     for (const value of [...this.#seen]) await this.expectWorks(value, held.includes(value));
@@ -132,11 +156,12 @@ export class Credential {
     });
   }
 
+  /** Marks the end of a permitted interruption. From now on, a refused value fails the case. */
   expectNoOutage(): void {
     this.isInterrupted = false;
   }
 
-  /** Uses what the hosts have for as long as the action runs, and fails if that was ever refused. */
+  /** Runs the action, and meanwhile keeps trying the values that the hosts use. Fails if one was ever refused. */
   async whileInUse(action: () => Promise<void>): Promise<void> {
     this.expectNoOutage();
     const failures = new Set<string>();
@@ -156,12 +181,16 @@ export class Credential {
     expect([...failures]).toEqual([]);
   }
 
+  /**
+   * Tries the values that the hosts use, and throws if one is refused. Ignores failures during a permitted
+   * interruption, and if the set of hosts changed meanwhile.
+   */
   async #use(): Promise<void> {
     if (this.isInterrupted) return;
     const { hosts } = this.world;
     try {
       for (const value of await this.held()) {
-        // On a slow machine, the host may have moved on since the value was read.
+        // On a slow machine, the host may have switched to a newer value since this one was read.
         if ((await this.driver.works(value)).includes(false) && (await this.held()).includes(value))
           throw new Error(`a value in use was refused; the last phase was ${this.#phase}`);
       }
@@ -170,6 +199,10 @@ export class Credential {
     }
   }
 
+  /**
+   * Polls the rotation until its status satisfies `isThere`, and calls `act` after each other poll. If the hub asks for
+   * a version to be revoked by hand, lets the driver do so.
+   */
   #follow(
     what: string,
     isThere: (status: RotationStatus) => boolean,

@@ -1,4 +1,9 @@
-/** Two teams follow the guides, and their tokens then rotate on a schedule while pods and releases change. No caller retries. */
+/**
+ * The longest scenario of `cluster.test.ts`. Two teams, shop and billing, set up Rollcall by following the Kubernetes
+ * guides. Their tokens then rotate on a schedule while pods are deleted and the Helm release is upgraded. No caller
+ * retries a request, so any interruption fails the test. This file contains the shop's steps, and `billing.ts` the
+ * others.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { HostRow, RotationRow } from '@rollcall/protocol';
 import { expect } from 'vitest';
@@ -21,16 +26,20 @@ import {
 } from './shop.ts';
 
 interface Story extends TestCluster, Application, SharedRelease {
-  /** After the guide, the story uses it only to look. */
+  /** Runs a CLI command in the hub's pod. After the guide, the scenario uses it only to read the hub's state. */
   readonly rollcall: Command;
   /** The tokens that have been seen in the Secret, oldest first. */
   readonly tokens: string[];
 }
 
 const EVENTS = 'events -n shop --for secret/api';
-/** A use within ten seconds of a pod's end may be that pod's own. A real schedule has at least a minute between runs. */
+/**
+ * The pause between two runs of the CronJob. A use of the token within ten seconds of a pod's exit may be attributed to
+ * that pod, so the runs must be further apart. A real schedule has at least a minute between runs.
+ */
 const BETWEEN_RUNS_MS = 15_000;
 
+/** Runs the whole scenario, from installing Rollcall to uninstalling it. */
 export async function followGuideAndRotate(cluster: TestCluster): Promise<void> {
   const rollcall = podsOf(cluster, 'rollcall').rollcallIn('rollcall-hub-0');
   const open = async (name: string) => ({ ...cluster, ...(await createApplication(cluster, name)) });
@@ -39,7 +48,7 @@ export async function followGuideAndRotate(cluster: TestCluster): Promise<void> 
   const [release] = await Promise.all([installForGuides(cluster), startShop(shop), startBilling(billing)]);
   const story: Story = { ...shop, ...release, rollcall, tokens: [FIRST_TOKEN] };
   const [host] = await Promise.all([rotateShop(story), rotateBilling(billing, release)]);
-  // On a slow machine, the schedule may have started one more.
+  // On a slow machine, the schedule may have started one more rotation.
   await rollcall('rotation watch billing-api');
   await Promise.all([finishLastRotation(story), loseWebhook(billing)]);
   expect(JSON.parse(await rollcall('host list --json')).hosts).toMatchObject([{ ...host, incarnation: 1 }]);
@@ -47,7 +56,10 @@ export async function followGuideAndRotate(cluster: TestCluster): Promise<void> 
   await leaveRollcall(story);
 }
 
-/** Returns the agent's host as it was at first. */
+/**
+ * Runs the shop's steps, and checks after each that its caller was served. Returns the id and the pinned key of the
+ * agent's host from before the steps, which must not change.
+ */
 async function rotateShop(story: Story): Promise<Pick<HostRow, 'id' | 'pin'>> {
   const { rollcall } = story;
   await followGuide(story);
@@ -80,6 +92,7 @@ async function followGuide(story: Story): Promise<void> {
   expect(await kubectl(`get -n shop deployments api worker -o ${revisions}`)).toBe('3 2');
 }
 
+/** Adds more services that verify the token, a second adopted Secret, and a CronJob with its own copy of the token. */
 async function addWorkloads(story: Story): Promise<void> {
   const { apply, shell, until, stored, untilAnswered, kubectl } = story;
   const token = story.tokens.at(-1) as string;
@@ -95,6 +108,7 @@ async function addWorkloads(story: Story): Promise<void> {
   await kubectl('rollout status -n shop deployment/worker deployment/by-run');
 }
 
+/** Checks that the CronJob's copy of the old token blocks a rotation and is reported, and then corrects the CronJob. */
 async function rotateWithCopy(story: Story): Promise<void> {
   const { until, kubectl, rollcall } = story;
   await story.upgrade((values) => values.setIn(periodOf('shop-api'), '10s'));
@@ -127,6 +141,7 @@ async function runReport({ kubectl }: Story, name: string): Promise<void> {
   expect(await kubectl(`logs -n shop job/${name}`)).toBe('200\n');
 }
 
+/** Deletes the pods of the agent, the hub and the application during a rotation. */
 async function rotateAcrossDeletions(story: Story): Promise<void> {
   const ours = podsOf(story, 'rollcall');
   const theirs = podsOf(story, 'shop');
@@ -138,11 +153,14 @@ async function rotateAcrossDeletions(story: Story): Promise<void> {
     `delete -n shop pods ${await theirs.ready('by-mount')} ${await theirs.ready('by-run')} --wait=false`,
   );
   await story.kubectl('delete -n shop pods -l app=worker --wait=false');
-  // It has one pod, so the new pod must come first.
+  // This Deployment has only one pod, so its replacement must start before that pod stops.
   await story.kubectl('rollout restart -n shop deployment/api');
 }
 
-/** The upgrade replaces both pods, and returns to the guide's period, so this rotation is the last. */
+/**
+ * Upgrades the Helm release during a rotation, which replaces the pods of the hub and the agent. The upgrade also
+ * restores the guide's period of 30 days, so this rotation is the last.
+ */
 async function rotateAcrossUpgrade(story: Story): Promise<void> {
   await untilStarted(story);
   await story.upgrade((values) => {
@@ -151,7 +169,10 @@ async function rotateAcrossUpgrade(story: Story): Promise<void> {
   });
 }
 
-/** These manifests have no token, so they need no webhook. */
+/**
+ * Applies the manifests again during the last rotation, and waits until the rotation is done. These manifests contain
+ * no token, so they are safe to apply while the admission webhook is down.
+ */
 async function finishLastRotation(story: Story): Promise<void> {
   await untilSwitched(story);
   await reapply(story);
@@ -171,7 +192,7 @@ async function expectOnlyLastToken({ rollcall, stored, ask, untilAnswered, token
   await untilAnswered(401, tokens.at(-2), 'http://by-mount');
 }
 
-/** As docs/guides/leave-rollcall.md says, old and new pods keep working. */
+/** Uninstalls Rollcall, and checks that old and new pods keep working, as docs/guides/leave-rollcall.md promises. */
 async function leaveRollcall(story: Story): Promise<void> {
   const { helm, kubectl, get, expectServed } = story;
   await kubectl('logs -n rollcall -l app.kubernetes.io/name=rollcall --tail=-1');
@@ -189,12 +210,14 @@ function reapply({ apply }: Story): Promise<string> {
   return apply('shop', laterSecret, secretOfRun(), ...api, ...laterVerifiers(), worker(...VERIFIERS), report());
 }
 
+/** Waits until the Secret accepts a token that was not seen before, and appends that token to `tokens`. */
 async function untilStarted({ until, stored, tokens }: Story): Promise<void> {
   const findNew = async (): Promise<string | undefined> =>
     (await stored('api'))['ACCEPTED_TOKENS']?.split(',').find((token) => !tokens.includes(token));
   tokens.push(await until(`rotation ${tokens.length} has started`, findNew));
 }
 
+/** Waits until the token that callers send, according to the Secret, is no longer the previous one. */
 async function untilSwitched({ until, stored, tokens }: Story): Promise<void> {
   await until('the Secret has switched', async () => (await stored('api'))['API_TOKEN'] !== tokens.at(-2));
 }

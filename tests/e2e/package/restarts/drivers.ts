@@ -1,9 +1,15 @@
-/** The four ways in which Rollcall restarts a program, how an operator sets up each, and how they differ. */
+/**
+ * Describes the four ways in which Rollcall restarts a program to give it a new token: as a connected systemd unit, as
+ * a Compose container, under the `rollcall run` wrapper, and through the `restart_unit` setting of a token file. Each
+ * driver sets up a test program as an operator would, and declares how its behavior differs from the others.
+ * `restart-contract.main.test.ts` and `restart-kills.test.ts` run their cases for every driver.
+ */
 import type { Host } from './host.ts';
 import { Program } from './program.ts';
 import { Secret } from './secret.ts';
 import { startUnit } from './start-unit.ts';
 
+/** The states through which a restart can pass. */
 export type State =
   | 'idle'
   | 'draining'
@@ -24,7 +30,7 @@ export type Need = 'drain' | 'file' | 'front' | 'reload';
 
 export interface Driver {
   readonly name: string;
-  /** How long a new process with a port must stay up. */
+  /** How long a new process with a port must stay up before its restart counts as successful. */
   readonly staysUpSeconds: number;
   /** Whether it notices that a new process does not listen. */
   readonly seesPorts: boolean;
@@ -34,15 +40,15 @@ export interface Driver {
   readonly reloadFailure?: RegExp;
   /** Whether it always stops the program before it writes the file. Otherwise the stop is a part of `restarting`. */
   readonly stopsFirst: boolean;
-  /** Whether a restart continues after a kill of the agent. Otherwise the next agent repeats it. */
+  /** Whether a restart continues after the agent was killed. Otherwise the next agent repeats the restart. */
   readonly resumes: boolean;
-  /** The states that a restart by this driver never has. */
+  /** The states that a restart by this driver never enters. */
   readonly lacks: readonly State[];
   /** Returns the `unit` under which the agent logs the states. Absent if the agent logs none. */
   readonly formatUnit?: (name: string) => string;
   /** Returns the command with which an operator restarts the program. */
   readonly formatRestart: (name: string) => string;
-  /** Starts the program, and connects it. */
+  /** Starts the program, and connects it to Rollcall. */
   readonly deploy: (program: Program, need?: Need) => Promise<void>;
 }
 
@@ -99,7 +105,9 @@ export const DRIVERS: readonly Driver[] = [
   },
 ];
 
-/** Returns a connected program with its own secret. Its events begin after it was connected. */
+/**
+ * Deploys a program with a secret of its own, and returns it once it serves requests. Its list of events starts empty.
+ */
 export async function deployProgram(host: Host, driver: Driver, id: string, need?: Need): Promise<Program> {
   const program = new Program(host, new Secret(host, `${driver.name}-${id}`.replace('_', '-').toLowerCase()));
   await program.secret.import();
@@ -154,8 +162,9 @@ async function deployWrapped(program: Program): Promise<void> {
 }
 
 /**
- * `service connect --restart-unit` creates a connected unit, so only the agent's configuration selects this driver.
- * The same driver runs `reload_unit`, and never restarts such a program.
+ * Deploys a program whose token file has `restart_unit`, or `reload_unit` if the case needs a reload. With
+ * `reload_unit`, the same driver only reloads the program, and never restarts it. This function writes the agent's
+ * configuration directly, because `service connect --restart-unit` would create a connected unit instead.
  */
 async function deployWithRestartUnit(program: Program, need?: Need): Promise<void> {
   const { host, name, file, secret } = program;

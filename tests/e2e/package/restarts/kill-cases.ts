@@ -1,4 +1,8 @@
-/** What each driver must do after the agent was killed in each state of a restart. A gate keeps the program in that state. */
+/**
+ * The cases of `restart-kills.test.ts`. Each case brings the restart of a program into one state, kills the agent, and
+ * checks what the next agent does. Most cases keep the restart in that state with a gate, which is a point at which the
+ * test program waits until the test lets it continue. The cases run for each restart method in `drivers.ts`.
+ */
 import { expect } from 'vitest';
 import type { Driver, Need, State } from './drivers.ts';
 import {
@@ -11,7 +15,10 @@ import {
 } from './outcomes.ts';
 import type { Program } from './program.ts';
 
-/** The last steps into a state that Rollcall leaves after some time. They wait until all other cases are ready. */
+/**
+ * The last steps into a state that Rollcall leaves by itself after some time. All cases share a kill of the agent, so
+ * these steps are delayed until all other cases are ready for it.
+ */
 export interface Entry {
   /** Enters a state that lasts for a minute or more. */
   readonly approach?: () => Promise<void>;
@@ -23,7 +30,7 @@ export interface KillCase {
   readonly state: State;
   readonly title: string;
   readonly need?: Need;
-  /** `kill` resolves once the next agent runs. */
+  /** Runs the case. `kill` kills the agent, and resolves once the next agent is running. */
   readonly run: (program: Program, driver: Driver, kill: (entry?: Entry) => Promise<void>) => Promise<void>;
 }
 
@@ -105,7 +112,8 @@ export const KILL_CASES: readonly KillCase[] = [
     title: 'finishes the reload without a restart',
     need: 'reload',
     async run(program, _driver, kill) {
-      // This gate follows the signal, because a program that takes over 10 seconds to load its token may be restarted.
+      // This gate comes after the reload signal, because a program that takes over 10 seconds to load its token may be
+      // restarted.
       const finishReload = program.close('reloaded');
       await program.secret.rotate();
       await program.waitForEvent('waits-at-reloaded');
@@ -188,6 +196,7 @@ async function rotateUntilStop(program: Program): Promise<() => void> {
   return finishStop;
 }
 
+/** Lets the old process exit, and waits until the program records `nextEvent`. */
 function passStop(program: Program, finishStop: () => void, nextEvent: string): Promise<void> {
   finishStop();
   return program.waitForEvent(nextEvent);

@@ -1,13 +1,20 @@
-/** One instance of `daemon.py`: its files, the faults and gates that steer it, and what it says about itself. */
+/**
+ * Controls one instance of `daemon.py`, the test program of the restart tests. A test steers it by creating flag files:
+ * a fault makes it misbehave, and a closed gate makes it wait at a certain point. The program records what it does,
+ * such as starting and stopping, as lines in an events file.
+ */
 import { hash } from 'node:crypto';
 import { waitUntil } from '../../harness/wait-until.ts';
 import { type Host, PATIENCE_MS } from './host.ts';
 import type { Secret } from './secret.ts';
 
-/** Whether a process has the token from before the rotation, or any other. */
+/** Whether a process uses the token from before the rotation (`old`) or any other token (`new`). */
 export type Age = 'old' | 'new';
 
-/** With `fails-to-start`, systemd's start fails. With `crashes-at-start`, the program exits just after that start. */
+/**
+ * A way for the program to misbehave. With `fails-to-start`, systemd's start job fails. With `crashes-at-start`, the
+ * job succeeds, and the program exits just afterwards.
+ */
 export type Fault =
   | 'fails-to-start'
   | 'crashes-at-start'
@@ -20,10 +27,16 @@ export type Fault =
   | 'has-random-port'
   | `fails-${Step}`;
 
-/** A command of `step.sh`. It has no token, so its faults and gates take no age. `reload` and `reloaded` surround the signal of a reload. */
+/**
+ * A command that `step.sh` runs for the program. It does not know the token, so its faults and gates cannot be limited
+ * to an age. `reload` comes before the reload signal, and `reloaded` after it.
+ */
 type Step = 'drain' | 'reload' | 'reloaded';
 
-/** A point at which the program waits while the gate is closed. It tells systemd that it has started between `start` and `listen`. */
+/**
+ * A point at which the program waits while the gate is closed. Between `start` and `listen`, the program tells systemd
+ * that it has started.
+ */
 export type Gate = Step | 'start' | 'listen' | 'request' | 'stop';
 
 export class Program {
@@ -53,23 +66,24 @@ export class Program {
     return this.#oldToken;
   }
 
-  /** Forgets the events so far, and from now on calls this token the old one. */
+  /** Clears the recorded events, and treats this token as the old one from now on. */
   reset(oldToken: string): void {
     this.#oldToken = oldToken;
     this.host.write(`${this.directory}/old`, hash('sha256', oldToken).slice(0, 12));
     this.host.write(`${this.directory}/events`, '');
   }
 
-  /** The command line that starts the program. Without `tokenFile`, it reads the variable TOKEN. */
+  /** Returns the command line that starts the program. Without `tokenFile`, the program reads the variable TOKEN. */
   formatCommand(tokenFile = ''): string {
     return `/usr/bin/python3 -BS /usr/local/lib/daemon.py ${this.directory} ${this.port} ${tokenFile}`.trim();
   }
 
+  /** Returns the command line that runs this step. */
   formatStep(step: Step): string {
     return `/bin/sh /usr/local/lib/step.sh ${this.directory} ${step}`;
   }
 
-  /** Gives the fault to the processes of that age, or to all. Returns the function that repairs it. */
+  /** Injects the fault into the processes of that age, or into all. Returns the function that removes the fault. */
   inject(fault: Fault, age?: Age): () => void {
     return this.#createFlag(fault, age);
   }
@@ -94,7 +108,7 @@ export class Program {
     await waitUntil(`${this.name} records "${event}"`, () => this.listEvents().includes(event), options);
   }
 
-  /** Returns the token that the running program uses, or an empty text if it does not answer. */
+  /** Returns the token that the running program uses, or an empty string if it does not answer. */
   ask(): Promise<string> {
     return this.host.run(`${this.#formatQuestion()} || true`);
   }
@@ -104,7 +118,10 @@ export class Program {
     return this.host.run(this.#formatRequest(path, token));
   }
 
-  /** Sends requests one after another. Returns the function that stops them, and resolves to their different statuses. */
+  /**
+   * Starts sending requests one after another. Returns a function that stops them, and resolves to the distinct
+   * statuses that they received.
+   */
   callRepeatedly(): () => Promise<string[]> {
     const stop = this.#createFlag('is-called', undefined);
     const statuses = this.host.run(`for n in $(seq 3000); do
@@ -122,7 +139,10 @@ export class Program {
     return this.host.waitForOutput(this.#formatQuestion(), new RegExp(`^${token}$`));
   }
 
-  /** Runs `act`, and kills the agent as soon as that has replaced the file. Resolves to the states of `units` at that time. */
+  /**
+   * Runs `act`, and kills the agent as soon as the agent has replaced the program's file. Resolves to the states of
+   * `units` at that moment.
+   */
   async killAgentAtWrite(act: () => Promise<void>, ...units: readonly string[]): Promise<string> {
     const inode = await this.host.run(`stat -c %i ${this.file}`);
     const killer = `python3 /usr/local/lib/kill-at-write.py ${this.file} ${inode} ${units.join(' ')}`;
