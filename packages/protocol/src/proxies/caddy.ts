@@ -1,4 +1,9 @@
-/** Generates the files with which Caddy checks the token and logs its version. */
+/**
+ * Generates the configuration with which Caddy checks a shared token on behalf of the service behind it, for `rollcall
+ * service add`. Caddy looks up each token in a map that the agent keeps up to date, responds with 401 if it is not
+ * there, and logs the token's version so that the agent can see who still uses an old one. Before it forwards a
+ * request, Caddy removes the token or replaces it with the inner token, a fixed token that the service expects.
+ */
 import { dirname } from 'node:path';
 import {
   BASIC_CHALLENGE,
@@ -14,6 +19,10 @@ import {
   when,
 } from './proxy.ts';
 
+/**
+ * Returns the files to write for a service, and the general `import` lines that the operator adds to the Caddyfile. The
+ * general lines are the same for every site. `fitCaddy` instead adapts the imports to an existing Caddyfile.
+ */
 export function configureCaddy(service: ProxiedService): ProxyConfiguration {
   const { directory } = service;
   const shared = dirname(directory);
@@ -36,9 +45,9 @@ export function configureCaddy(service: ProxiedService): ProxyConfiguration {
         text: generatedText(logFilter([importOf(`${shared}/caddy-hide-*.conf`)])),
       },
       ...hidingFiles(shared, [service, { header: 'X-Node-Token' }]),
-      ...LOGINS.filter((name) => name !== canonical(service.header) || service.queryParameter !== undefined).map(
-        (name) => omittingFile(shared, name),
-      ),
+      ...CREDENTIAL_HEADERS.filter(
+        (name) => name !== canonical(service.header) || service.queryParameter !== undefined,
+      ).map((name) => omittingFile(shared, name)),
     ],
     additions: [
       { where: 'in the global block, once for all services', lines: [importOf(global)] },
@@ -47,14 +56,17 @@ export function configureCaddy(service: ProxiedService): ProxyConfiguration {
   };
 }
 
-/** With `log_credentials`, Caddy logs these. */
-const LOGINS = ['Authorization', 'Proxy-Authorization', 'Cookie'];
+/** The credential headers that Caddy logs when `log_credentials` is set. */
+const CREDENTIAL_HEADERS = ['Authorization', 'Proxy-Authorization', 'Cookie'];
 const WITHOUT_QUERY = 'request>uri regexp [?].* ""';
 
-/** Without a `log`, a site produces no entries for the global logs. */
+/** A `log` block that discards its output. Without any `log`, a site produces no entries for the global logs. */
 export const SILENT_LOG: readonly string[] = ['log {', '    output discard', '}'];
 
-/** By the option that Caddy allows only once. */
+/**
+ * Returns the lines for Caddy's global block, keyed by option. Caddy allows each option only once, so the keys let a
+ * caller omit the options that the Caddyfile already sets. `defaultLog` is the body of the default log.
+ */
 export function globalOptions(
   { adminDirectory, directory }: ProxiedService,
   defaultLog: readonly string[],
@@ -70,7 +82,11 @@ export function globalOptions(
   };
 }
 
-/** Logs are shared, so each hides the tokens of all services. A field has one file, because Caddy refuses a second filter. */
+/**
+ * Returns the log filter files that remove tokens in the given headers or query strings from logs. `shared` is the
+ * directory that all services share. Logs are shared too, so each log hides the tokens of all services. Each field has
+ * exactly one file, because Caddy refuses a second filter for the same field.
+ */
 export function hidingFiles(
   shared: string,
   placements: readonly Pick<ProxiedService, 'header' | 'queryParameter'>[],
@@ -88,16 +104,20 @@ export function hidingFiles(
   ];
 }
 
-/** Only the agent's logs import these, so the sites' own logs keep the header. */
+/**
+ * Returns a filter file that removes a header from the logs that the agent reads. Only those logs import it, so the
+ * sites' own logs keep the header.
+ */
 function omittingFile(shared: string, header: string): ProxyConfiguration['files'][number] {
   return { path: `${shared}/caddy-omit-${header}.conf`, text: generatedText(`request>headers>${header} delete`) };
 }
 
-/** Log filters match only this spelling. */
+/** Returns a header name in canonical case, such as `X-Api-Key`. Caddy's log filters match only this spelling. */
 export function canonical(header: string): string {
   return header.toLowerCase().replaceAll(/\b[a-z]/g, (letter) => letter.toUpperCase());
 }
 
+/** Returns the definition of the log from which the agent reads the service's callers and their token versions. */
 function usageLog({ name, accessLog, directory }: ProxiedService): string {
   const fields = [
     importOf(`${dirname(directory)}/caddy-omit-*.conf`),
@@ -116,7 +136,11 @@ function usageLog({ name, accessLog, directory }: ProxiedService): string {
   );
 }
 
-/** Removes an `Authorization` header that matches `droppedLogin`. */
+/**
+ * Returns the directives that check the token, record its version for the log, and remove or replace the token. `id` is
+ * the prefix for variables and matchers. If the service does not keep other `Authorization` headers, the directives
+ * also remove one that matches the regular expression `droppedLogin`.
+ */
 function check(service: ProxiedService, id: string, droppedLogin: string): string[] {
   const { name, basicUser, queryParameter, tokenFile } = service;
   const header = canonical(service.header);
@@ -124,7 +148,7 @@ function check(service: ProxiedService, id: string, droppedLogin: string): strin
   const inner = innerValue(service);
   const version = `{http.vars.${id}_version}`;
   const isValid = `expression ${version}.matches("^[0-9]+$")`;
-  const marks = [`    X-Rollcall-Service ${name}`, `    X-Rollcall-Version ${version}`];
+  const logHeaders = [`    X-Rollcall-Service ${name}`, `    X-Rollcall-Version ${version}`];
   const replace = (matcher: string, value: string | undefined): string[] => [
     `request_header ${matcher} -*Rollcall*`,
     queryParameter === undefined
@@ -145,8 +169,8 @@ function check(service: ProxiedService, id: string, droppedLogin: string): strin
     '# Caddy evaluates a map at each use, even after the token was removed.',
     `vars ${id}_version {${id}_version}`,
     '# For the log. An error skips deferred headers, and 100 Continue clears the others.',
-    ['header {', ...marks, '}'],
-    ['header {', ...marks, '    defer', '}'],
+    ['header {', ...logHeaders, '}'],
+    ['header {', ...logHeaders, '    defer', '}'],
     `@${id}_valid ${isValid}`,
     `@${id}_refused {`,
     `    not ${isValid}`,
@@ -171,6 +195,7 @@ function logFilter(fields: readonly string[], wrap: readonly string[] = ['wrap j
   return indent(['format filter {', ...indent([...wrap, 'fields {', ...indent(fields), '}']), '}']);
 }
 
+/** Returns the Caddyfile line that imports `path`, quoted if necessary. */
 export function importOf(path: string): string {
   return `import ${quote(path)}`;
 }

@@ -1,4 +1,9 @@
-/** Generates the blocks with which HAProxy checks the token and logs its version. HAProxy cannot include files. */
+/**
+ * Generates the rules with which HAProxy checks a shared token on behalf of the service behind it, for `rollcall
+ * service add`. HAProxy looks up the token's hash in a map that the agent keeps up to date, responds with 401 if it is
+ * not there, and logs the token's version. It then removes the token or replaces it with the inner token, a fixed token
+ * that the service expects. HAProxy cannot include files, so the operator pastes the rules.
+ */
 import {
   BASIC_CHALLENGE,
   dropsOtherAuthorization,
@@ -14,6 +19,10 @@ import {
   when,
 } from './proxy.ts';
 
+/**
+ * Returns the files to write for a service, and the general block that the operator pastes into the frontend. The block
+ * for a backend, which `fitHaproxy` recommends instead, is one of the files.
+ */
 export function configureHaproxy(service: ProxiedService): ProxyConfiguration {
   const { directory } = service;
   const inner = innerValue(service);
@@ -28,7 +37,7 @@ export function configureHaproxy(service: ProxiedService): ProxyConfiguration {
   };
 }
 
-/** Runs after routing, so it affects no other backend. */
+/** Returns the rules for the service's backend. They run after routing, so they affect no other backend. */
 export function inBackend(service: ProxiedService): string[] {
   const id = `txn.${identifierOf(service.name)}`;
   const entry = logEntry(
@@ -47,10 +56,10 @@ export function inBackend(service: ProxiedService): string[] {
   ];
 }
 
-/** Takes over the whole frontend and its log. */
+/** Returns the rules for a frontend. They apply to all its requests, and replace its log format. */
 function inFrontend(service: ProxiedService): string[] {
   return [
-    // A failed lookup would keep the version that the block of another service has found.
+    // Otherwise a failed lookup would keep the version that the block of another service has found.
     ...when(service.hasFormerLines !== true, 'http-request unset-var(txn.version)'),
     lookUpVersion(service, 'txn.version'),
     'http-request set-var(txn.agent) req.fhdr(User-Agent)',
@@ -64,7 +73,10 @@ function inFrontend(service: ProxiedService): string[] {
   ];
 }
 
-/** All sections share standard output, so each line names its service. */
+/**
+ * Returns the format of the JSON log line that the agent reads. The line includes the name of the service, because all
+ * sections share standard output.
+ */
 function logEntry(
   { name }: ProxiedService,
   variable: string,
@@ -75,6 +87,11 @@ function logEntry(
   return `'{"rollcallService":"${name}","time":"%Ts.%ms","version":"%[var(${variable})]","address":"%ci","connection":"%cp ${protocol}","userAgent":"%[${agent},json(utf8ps)]","forwardedFor":"%[${forwarded},json(utf8ps)]"}'`;
 }
 
+/**
+ * Returns the rules that reject a request without a valid token, and that rewrite the token and headers of other
+ * requests. `variable` contains the token's version. `ifLoginIsDropped` is the HAProxy condition under which an
+ * `Authorization` header that does not carry the shared token is removed, or empty to always remove it.
+ */
 function enforce(service: ProxiedService, variable: string, ifLoginIsDropped: string): string[] {
   const { header, basicUser, queryParameter, innerToken } = service;
   const exempt = exemptPattern(service);
@@ -98,11 +115,15 @@ function enforce(service: ProxiedService, variable: string, ifLoginIsDropped: st
   ];
 }
 
-/** The block is printed, and haproxy.cfg is usually readable by all, so the inner token has its own file. */
+/**
+ * Returns the path of the map that contains the inner token. The token has its own file because the block is printed,
+ * and because haproxy.cfg is usually readable by all users.
+ */
 function innerMapOf({ directory }: ProxiedService): string {
   return `${directory}/haproxy-inner.map`;
 }
 
+/** Returns the rule that sets `variable` to the version of the request's token, if the token is in the map. */
 function lookUpVersion({ tokenFile, header, basicUser, queryParameter }: ProxiedService, variable: string): string {
   const from = (sample: string): string =>
     `http-request set-var(${variable}) ${sample},sha2(256),hex,map_str(${tokenFile}/haproxy.map)`;

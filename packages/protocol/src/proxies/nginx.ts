@@ -1,4 +1,9 @@
-/** Generates the three files with which nginx checks the token and logs its version. */
+/**
+ * Generates the three files with which nginx checks a shared token on behalf of the service behind it, for `rollcall
+ * service add`: one each for the `http`, `server` and `location` contexts. nginx looks up each token in a map that the
+ * agent keeps up to date, responds with 401 if it is not there, and logs the token's version. It then removes the token
+ * or replaces it with the inner token, a fixed token that the service expects.
+ */
 import {
   BASIC_CHALLENGE,
   dropsOtherAuthorization,
@@ -13,6 +18,10 @@ import {
   when,
 } from './proxy.ts';
 
+/**
+ * Returns the files to write for a service, and the general `include` lines that the operator adds. The general lines
+ * are the same for every site. `fitNginx` instead generates a separate include for each existing location.
+ */
 export function configureNginx(service: ProxiedService): ProxyConfiguration {
   const id = identifierOf(service.name);
   const pathOf = (context: string): string => `${service.directory}/nginx-${context}.conf`;
@@ -31,6 +40,7 @@ export function configureNginx(service: ProxiedService): ProxyConfiguration {
   };
 }
 
+/** Returns the maps that derive the token's version and the decision to refuse a request, and the log format. */
 function inHttp(service: ProxiedService, id: string): string {
   const { header, queryParameter, tokenFile } = service;
   const inner = innerValue(service);
@@ -58,7 +68,11 @@ function inHttp(service: ProxiedService, id: string): string {
   );
 }
 
-/** `$arg_NAME` would ignore case and repetitions, takes no dash or dot, and is empty in a subrequest. */
+/**
+ * Returns the maps that extract the token from the query string, and that build a query with `replacement` in its
+ * place. `$arg_NAME` is unsuitable: it ignores case and repetitions, allows no dash or dot in the name, and is empty in
+ * a subrequest.
+ */
 function queryMaps(name: string, id: string, replacement: string): string[] {
   const parameter = parameterPattern(name);
   return [
@@ -73,6 +87,7 @@ function queryMaps(name: string, id: string, replacement: string): string[] {
   ];
 }
 
+/** Returns the lines for the `server` block, including the internal location that checks and logs each request. */
 function inServer({ accessLog }: ProxiedService, id: string): string {
   return generatedText(
     '# Exempts the check from the rewrites of the server.',
@@ -92,7 +107,10 @@ function inServer({ accessLog }: ProxiedService, id: string): string {
   );
 }
 
-/** For any location. Its lists replace those that the location inherits; `fitNginx` writes files that do not. */
+/**
+ * Returns the general include, which works in any location. Its list directives, such as `proxy_set_header`, replace
+ * those that the location would inherit. `fitNginx` generates files that keep the inherited ones.
+ */
 function inLocation(service: ProxiedService, id: string): string {
   const headers = changedHeaders(service, '""');
   return generatedText(
@@ -111,7 +129,7 @@ function inLocation(service: ProxiedService, id: string): string {
   );
 }
 
-/** For each directive that passes a request on, the one that sets its headers. */
+/** Maps each directive that forwards a request to the directive that sets the forwarded headers (its "setter"). */
 export const headerSetters: ReadonlyMap<string, string> = new Map([
   ['proxy_pass', 'proxy_set_header'],
   ['grpc_pass', 'grpc_set_header'],
@@ -120,11 +138,15 @@ export const headerSetters: ReadonlyMap<string, string> = new Map([
   ['fastcgi_pass', 'fastcgi_param'],
 ]);
 
-/** FastCGI locations often inherit their parameters, and fail without them. nginx without HTTP/2 lacks gRPC. */
+/**
+ * Returns the header directives that the general include uses. It omits FastCGI, because such locations often inherit
+ * their parameters and fail without them. It omits gRPC, which nginx lacks if it was built without HTTP/2.
+ */
 export function generalSetters({ setsUwsgiParams }: ProxiedService): readonly string[] {
   return ['proxy_set_header', ...when(setsUwsgiParams === true, 'uwsgi_param')];
 }
 
+/** Returns the lines for a location that respond with 401 to a request that needs a valid token and has none. */
 export function refusal({ name, basicUser }: ProxiedService): string[] {
   const id = identifierOf(name);
   return [
@@ -136,12 +158,16 @@ export function refusal({ name, basicUser }: ProxiedService): string[] {
   ];
 }
 
+/** Returns the `access_log` line for requests that the internal check location has not logged, such as refused ones. */
 export function logOfUnchecked({ name, accessLog }: ProxiedService): string {
   const id = identifierOf(name);
   return `access_log ${quote(accessLog)} ${id} if=$${id}_unlogged;`;
 }
 
-/** `login` is the value for an `Authorization` header that does not carry the shared token. */
+/**
+ * Returns the headers to set on a forwarded request, with their values in nginx syntax. An empty value removes the
+ * header. `login` is the value for an `Authorization` header that does not carry the shared token.
+ */
 export function changedHeaders(service: ProxiedService, login: string): (readonly [name: string, value: string])[] {
   const { name, header, queryParameter } = service;
   const id = identifierOf(name);
@@ -154,18 +180,22 @@ export function changedHeaders(service: ProxiedService, login: string): (readonl
   ];
 }
 
+/** Returns the line that sets a forwarded header with the directive `setter`. */
 export function setHeader(setter: string, name: string, value: string): string {
   return `${setter} ${headerKey(setter, name)} ${value}${setter.endsWith('_param') ? ' if_not_empty' : ''};`;
 }
 
+/** Returns the name under which `setter` expects a header: `HTTP_X_TOKEN` for a `*_param` directive, else `X-Token`. */
 export function headerKey(setter: string, name: string): string {
   return setter.endsWith('_param') ? headerVariable(name).slice(1).toUpperCase() : name;
 }
 
+/** Returns the nginx variable that contains a request header, such as `$http_x_token`. */
 export function headerVariable(name: string): string {
   return `$http_${name.toLowerCase().replaceAll('-', '_')}`;
 }
 
+/** Returns `text` as one word of nginx configuration, quoted and escaped if necessary. */
 export function quote(text: string): string {
   return /^[\w./-]+$/.test(text) ? text : `"${text.replaceAll(/["\\]/g, '\\$&')}"`;
 }

@@ -25,7 +25,10 @@ export const planQuery = Type.Object({ batch: Type.Optional(digits()) });
 
 export const planAnswer = Type.Object({
   secret: rotated(),
-  /** `shared_token`, `signing_key`, `encryption_key`, `fixed`, `issued`, `issued_by_hand`, `master_key`, `authority` or `auth_method`. */
+  /**
+   * `shared_token`, `signing_key`, `encryption_key`, `fixed`, `issued`, `issued_by_hand`, `master_key`, `authority` or
+   * `auth_method`.
+   */
   kind: Type.Optional(word()),
   likelyUse,
   formatRisk,

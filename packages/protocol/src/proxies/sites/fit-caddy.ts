@@ -1,4 +1,9 @@
-/** Finds the site of a service in a Caddyfile, and adds only the options that the file does not set itself. */
+/**
+ * Fits a service into an existing Caddyfile: finds the service's site, works out the imports with which Caddy checks
+ * the shared token there, and reports problems. The generated global options omit those that the file sets itself.
+ * "General" imports (`caddy-global.conf`, `caddy-site.conf`) are the same for every site, and this module proposes to
+ * replace them with fitted ones (`caddy-options.conf`, `caddy-token.conf`).
+ */
 import { dirname } from 'node:path';
 import { globalOptions, hidingFiles, importOf, SILENT_LOG } from '../caddy.ts';
 import { generatedText, type ProxiedService } from '../proxy.ts';
@@ -18,6 +23,10 @@ import {
   type SiteFit,
 } from './site.ts';
 
+/**
+ * Returns the files, edits and findings for a service in the parsed Caddyfile `root`. The service's blocks are those
+ * that already import its files, or else the block that serves `url`. Returns `NO_SITE` if there is no such block.
+ */
 export function fitCaddy(service: ProxiedService, url: URL, root: Directive): SiteFit {
   const shared = dirname(service.directory);
   const options = `${shared}/caddy-options.conf`;
@@ -33,21 +42,21 @@ export function fitCaddy(service: ProxiedService, url: URL, root: Directive): Si
   const sites = root.children.filter((site) => blocks.some((block) => lineage(block).includes(site)));
 
   const logsCredentials = descendants(root).some(({ name }) => name === 'log_credentials');
-  // Caddy gives an unusual Host header the log settings of a site with a wildcard or without a name.
-  const logging = [
+  // For an unusual Host header, Caddy uses the log settings of a site with a wildcard or without a name.
+  const loggingSites = [
     ...new Set([...sites, ...onPort.filter((site) => hostsOf(site, url).some((host) => /^(?:$|\*)/.test(host)))]),
   ];
-  const filters = [global, ...logging]
+  const filters = [global, ...loggingSites]
     .flatMap((block) => named(block, 'log'))
     .flatMap((log) => filterFor(service, log, logsCredentials) ?? []);
-  const unlogged = logging.filter((site) => named(site, 'log').length === 0);
+  const sitesWithoutLog = loggingSites.filter((site) => named(site, 'log').length === 0);
   const [formerGlobal] = importsOf(`${shared}/caddy-global.conf`);
   const hasOptions = importsOf(options).length > 0;
   const backends = blocks.flatMap(descendants).flatMap(backendsOf);
   const routes = otherRoutes(service, root, blocks, backends);
-  const present = [
+  const findingsIfConnected = [
     ...filters.map(({ place = root }) => finding('fault', place, 'This log records the token.')),
-    ...unlogged
+    ...sitesWithoutLog
       .filter((site) => !hasGeneralImport(site))
       .map((site) => finding('fault', site, 'This site has no log directive, so the agent cannot see its callers.')),
     ...general
@@ -88,20 +97,21 @@ export function fitCaddy(service: ProxiedService, url: URL, root: Directive): Si
       ...blocks.map((block, at) =>
         add(token, `at the top of ${block.text}`, block, general[at], at >= general.length && at < imports.length),
       ),
-      ...unlogged
+      ...sitesWithoutLog
         .filter((site) => sites.includes(site) || !hasGeneralImport(site))
         .map((site) => edit(`in ${site.text}`, site, SILENT_LOG, false)),
       ...filters,
       ...routes.map((block): Edit => {
-        // A second check of the same request would find no token.
-        const isAround = descendants(block).some((one) => blocks.includes(one) || isCheck(one));
-        const where = isAround
+        // If the block encloses another check, an import at its top would check the same request twice, and the second
+        // check would find no token.
+        const enclosesCheck = descendants(block).some((one) => blocks.includes(one) || isCheck(one));
+        const where = enclosesCheck
           ? `in a new handle block around each other route of ${block.text}`
           : `at the top of ${block.text}`;
         return { ...edit(where, block, [importOf(token)], false), state: 'optional' };
       }),
       ...root.children
-        .filter((site) => !logging.includes(site) && routes.some((block) => lineage(block).includes(site)))
+        .filter((site) => !loggingSites.includes(site) && routes.some((block) => lineage(block).includes(site)))
         .flatMap((site) =>
           named(site, 'log').length === 0
             ? [edit(`in ${site.text}`, site, SILENT_LOG, false)]
@@ -110,7 +120,7 @@ export function fitCaddy(service: ProxiedService, url: URL, root: Directive): Si
         .map((one): Edit => ({ ...one, state: 'optional' })),
     ],
     findings: [
-      ...(imports.length > 0 ? present : []),
+      ...(imports.length > 0 ? findingsIfConnected : []),
       ...conflictsOf(service, global, blocks),
       ...privateLogs(root, sites),
     ],
@@ -119,13 +129,14 @@ export function fitCaddy(service: ProxiedService, url: URL, root: Directive): Si
   };
 }
 
+/** Returns the addresses to which a directive forwards requests. Matchers are skipped. */
 function backendsOf({ name, file, line, args }: Directive): SiteFit['backends'] {
   return (['reverse_proxy', 'php_fastcgi', 'to'].includes(name) ? args : [])
     .filter((word) => !/^[/@*]/.test(word))
     .map((word) => ({ file, line, address: word.replace(/^\w+:\/\//, '') }));
 }
 
-/** The blocks that pass requests to the same backends, and have no service's import. */
+/** Returns the blocks that forward requests to the service's backends without any service's token check. */
 function otherRoutes(
   { exemptPaths = [] }: ProxiedService,
   root: Directive,
@@ -140,7 +151,7 @@ function otherRoutes(
   const around = blocks.flatMap(lineage).filter((one) => one !== root);
   const routes = descendants(root)
     .filter((pass) => sharesBackend(backends, backendsOf(pass)) && !lineage(pass).some(isCovered))
-    // Unrelated sites share one FastCGI server.
+    // Unrelated sites share one FastCGI server, so the same address does not imply the same service.
     .filter((pass) => pass.name !== 'php_fastcgi' || lineage(pass).some((one) => around.includes(one)))
     .flatMap(
       (pass) =>
@@ -149,22 +160,27 @@ function otherRoutes(
   return [...new Set(routes)];
 }
 
+/** Returns whether a directive imports the token check of any service. */
 function isCheck({ name, args: [path = ''] }: Directive): boolean {
   return name === 'import' && /\/caddy-(?:site|token)\.conf$/.test(path);
 }
 
+/** Returns the global options that Rollcall needs, except for those that the Caddyfile sets itself. */
 function optionsText(service: ProxiedService, global: Directive | undefined): string {
-  const isOwn = (option: string): boolean =>
+  const isSetByFile = (option: string): boolean =>
     named(global, option).some(({ args }) => option !== 'log' || (args[0] ?? 'default') === 'default');
   const all = globalOptions(service, [`    ${importOf(`${dirname(service.directory)}/caddy-format.conf`)}`]);
-  return generatedText(...Object.entries(all).flatMap(([option, lines]) => (isOwn(option) ? [] : lines)));
+  return generatedText(...Object.entries(all).flatMap(([option, lines]) => (isSetByFile(option) ? [] : lines)));
 }
 
+/** Directives whose position matters for the token check: its own, and those that respond to a request. */
 const ORDERED =
   /^(?:map|vars|redir|request_header|handle|handle_path|route|respond|reverse_proxy|php_fastcgi|file_server)$/;
+/** Positions in an `order` option that are not safely after the token check. */
 const EARLY =
   /^(?:first|tracing|map|vars|fs|root|header|request_body|redir|method|rewrite|uri|try_files|basic_?auth|forward_auth|request_header)$/;
 
+/** Returns the settings that prevent the check or the logging from working, and that the operator must change. */
 function conflictsOf(service: ProxiedService, global: Directive | undefined, blocks: readonly Directive[]): Finding[] {
   const around = [
     ...new Set(
@@ -195,11 +211,14 @@ function conflictsOf(service: ProxiedService, global: Directive | undefined, blo
   ];
 }
 
-/** The agent's log gets the entries of every site, and can drop headers only by name. */
+/**
+ * Returns a conflict for each line with which an unrelated site hides all its headers or discards its log. The agent's
+ * log receives the entries of every site, and can drop headers only by name, so it would record those headers.
+ */
 function privateLogs(root: Directive, sites: readonly Directive[]): Finding[] {
   const connected = root.children.filter((site) => sites.includes(site) || descendants(site).some(isCheck));
   const ports = connected.flatMap(addressesOf).map(({ port }) => port);
-  // `service add` asks for a discarded log in these sites.
+  // `service add` itself asks for a discarded log in wildcard and unnamed sites on the service's port.
   const isFallback = (site: Directive): boolean =>
     addressesOf(site).some(({ host, port }) => /^(?:$|\*)/.test(host) && ports.includes(port));
   return root.children
@@ -221,7 +240,10 @@ function privateLogs(root: Directive, sites: readonly Directive[]): Finding[] {
     );
 }
 
-/** Only in a route does Caddy keep the written order. */
+/**
+ * Returns a fault for each handler above the import `line`, which would run before the token check. This applies only
+ * in a `route` block, because Caddy sorts the directives everywhere else.
+ */
 function findingsOfOrder(line: Directive): Finding[] {
   const above = line.parent?.name === 'route' ? line.parent.children.slice(0, line.parent.children.indexOf(line)) : [];
   return above
@@ -233,7 +255,10 @@ function hasGeneralImport(site: Directive): boolean {
   return named(site, 'import').some(({ args }) => args[0]?.endsWith('/caddy-site.conf'));
 }
 
-/** The site of the URL. If that is split into `handle` blocks, the one for the path. */
+/**
+ * Returns the site that serves the URL or, if that site is split into `handle` blocks, the block for the URL's path.
+ * The result is empty if no site matches.
+ */
 function findBlock(sites: readonly Directive[], url: URL): Directive[] {
   const hosts = [url.hostname, url.hostname.replace(/^[^.]*/, '*'), ''];
   const [site] = hosts.flatMap((host) => sites.filter((one) => hostsOf(one, url).includes(host)));
@@ -253,7 +278,7 @@ function findBlock(sites: readonly Directive[], url: URL): Directive[] {
   return [best?.block ?? site];
 }
 
-/** The names of a site on the port of the URL. The empty name matches every host. */
+/** Returns the host names of a site on the port of the URL. The empty name matches every host. */
 function hostsOf(site: Directive, url: URL): string[] {
   return addressesOf(site).flatMap(({ host, port }) => (port === portOf(url) ? host : []));
 }

@@ -1,4 +1,9 @@
-/** Finds the backends of a service in HAProxy's configuration, and judges the blocks that were pasted there. */
+/**
+ * Fits a service into an existing HAProxy configuration: finds the service's backends, says where to paste the rules
+ * that check the shared token, and validates the rules that were already pasted. A "lookup" is the rule that looks up a
+ * token in the agent's map, and marks a pasted block. The "general" block is the one for a whole frontend, which this
+ * module proposes to replace with the block for a backend.
+ */
 import { inBackend } from '../haproxy.ts';
 import type { ProxiedService } from '../proxy.ts';
 import { sharesBackend, uncheckedRoute } from './other-routes.ts';
@@ -17,6 +22,11 @@ import {
 
 const ABOVE = 'above every other http-request rule';
 
+/**
+ * Returns the edits and findings for a service in the parsed configuration `root`. The search for backends starts at
+ * the sections that already contain the service's lookup, or else at those that bind the port of `url`. Unless it finds
+ * exactly one backend, the edit leaves the choice to the operator.
+ */
 export function fitHaproxy(service: ProxiedService, url: URL, root: Directive): SiteFit {
   const sections = named(root, 'frontend', 'backend', 'listen');
   const lookups = sections.flatMap(lookupsOf).filter(({ text }) => text.includes(`(${service.tokenFile}/haproxy.map)`));
@@ -30,12 +40,12 @@ export function fitHaproxy(service: ProxiedService, url: URL, root: Directive): 
   const uses = lookups.some(isGeneral) ? 'general' : lookups.length > 0 ? 'fitted' : 'none';
   const isPresent = backends.length > 0 && backends.every((section) => hasBlock(section, lines));
   const where = `${ABOVE}${uses === 'none' || isPresent ? '' : '; remove the former block'}`;
-  const [only] = backends.length === 1 ? backends : [];
+  const [onlyBackend] = backends.length === 1 ? backends : [];
   const choice = backends.length === 0 ? '' : ` (one of ${backends.map(({ args }) => args[0]).join(', ')})`;
-  const paste: Edit =
-    only === undefined
+  const pasteEdit: Edit =
+    onlyBackend === undefined
       ? { where: `in the backend of the service${choice}, ${where}`, lines, state: isPresent ? 'present' : 'missing' }
-      : edit(`in ${only.text}, ${where}`, only, lines, isPresent);
+      : edit(`in ${onlyBackend.text}, ${where}`, onlyBackend, lines, isPresent);
   const isTcp = (section: Directive): boolean => modeOf(root, section) !== 'http';
   const servers = backends.flatMap(serversOf);
   const checked = sections.filter((one) => lookupsOf(one).length > 0).flatMap((one) => backendsOf(sections, one));
@@ -45,7 +55,7 @@ export function fitHaproxy(service: ProxiedService, url: URL, root: Directive): 
   return {
     ...NO_SITE,
     edits: [
-      paste,
+      pasteEdit,
       ...routes
         .filter((one) => !isTcp(one))
         .map((one): Edit => ({ ...edit(`in ${one.text}, ${ABOVE}`, one, lines, false), state: 'optional' })),
@@ -60,7 +70,7 @@ export function fitHaproxy(service: ProxiedService, url: URL, root: Directive): 
       ...(service.queryParameter === undefined || uses === 'general' ? [] : bound).map((one) =>
         finding('risk', one, QUERY_IN_LOG),
       ),
-      ...(uses === 'none' && only === undefined ? [] : [...new Set([...bound, ...backends])]).flatMap((one) =>
+      ...(uses === 'none' && onlyBackend === undefined ? [] : [...new Set([...bound, ...backends])]).flatMap((one) =>
         readersOfToken(service, one),
       ),
     ],
@@ -72,6 +82,7 @@ function serversOf(section: Directive): SiteFit['backends'] {
   return named(section, 'server').map(({ file, line, args }) => ({ file, line, address: args[1] ?? '' }));
 }
 
+/** Returns the problems of the pasted block that `lookup` belongs to. `lines` is the block that is generated now. */
 function findingsOf(
   lookup: Directive,
   section: Directive,
@@ -99,6 +110,7 @@ function findingsOf(
   return found;
 }
 
+/** Returns a conflict for each line that logs the token's header, or uses it to choose a server. */
 function readersOfToken({ header, queryParameter }: ProxiedService, section: Directive): Finding[] {
   const mention = new RegExp(`^(?:balance|stick|capture|http-request capture) .*[( ]${header}[) ]`, 'i');
   return section.children
@@ -106,14 +118,17 @@ function readersOfToken({ header, queryParameter }: ProxiedService, section: Dir
     .map((line) => finding('conflict', line, 'This line logs the token, or uses the token to choose a server.'));
 }
 
+/** Returns the token lookups of all services in a section. */
 function lookupsOf(section: Directive): Directive[] {
   return named(section, 'http-request').filter(({ text }) => /sha2\(256\),hex,map_str\(.*\/haproxy\.map\)/.test(text));
 }
 
+/** Returns whether a lookup belongs to the general block for a frontend. */
 function isGeneral({ args }: Directive): boolean {
   return args[0] === 'set-var(txn.version)';
 }
 
+/** Returns whether the section's `http-request` rules contain exactly these lines, consecutively. */
 function hasBlock(section: Directive, lines: readonly string[]): boolean {
   return named(section, 'http-request')
     .map(({ text }) => `${text}\n`)
@@ -121,6 +136,10 @@ function hasBlock(section: Directive, lines: readonly string[]): boolean {
     .includes(`${lines.join('\n')}\n`);
 }
 
+/**
+ * Returns the sections to which `section` can route requests, including itself unless it is a frontend. If it computes
+ * a backend's name at run time, all backends count.
+ */
 function backendsOf(sections: readonly Directive[], section: Directive): Directive[] {
   const names = named(section, 'use_backend', 'default_backend').map(({ args: [name = ''] }) => name);
   const isDynamic = names.some((name) => name.includes('%['));
@@ -129,6 +148,7 @@ function backendsOf(sections: readonly Directive[], section: Directive): Directi
   );
 }
 
+/** Returns the mode of a section: its own, else that of its `defaults` section, else HAProxy's default `tcp`. */
 function modeOf(root: Directive, section: Directive): string {
   const from = section.args.at(-2) === 'from' ? section.args.at(-1) : undefined;
   const defaults = root.children

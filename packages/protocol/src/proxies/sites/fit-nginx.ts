@@ -1,4 +1,9 @@
-/** Finds the locations of a service in nginx's configuration, and gives each an include that keeps its behavior. */
+/**
+ * Fits a service into an existing nginx configuration: finds the service's locations, and generates for each an include
+ * that checks the shared token while it keeps the location's inherited settings. The "general" include, in contrast, is
+ * the same for every location, and replaces inherited lists. A "relay" include is for an internal location that only
+ * receives redirected requests. It rewrites headers, but does not check the token.
+ */
 import { hash } from 'node:crypto';
 import { basename, dirname } from 'node:path';
 import { quote } from '../nginx.ts';
@@ -40,6 +45,12 @@ const GENERAL = 'nginx-location.conf';
 const IN_QUERY =
   'Because the token is in the query string, this location has no error log, the service receives the normalized path, and a rewrite cannot change the query.';
 
+/**
+ * Returns the files, edits and findings for a service in the parsed configuration `root`. The search starts at the
+ * locations that already include the service's files, or else at the location that serves `url`, and follows nested
+ * locations and internal redirects. Returns `NO_SITE` if there is no such location. If the token is in the query
+ * string, the result has a conflict, and no files or edits.
+ */
 export function fitNginx(service: ProxiedService, url: URL, root: Directive): SiteFit {
   const [http = root] = named(root, 'http');
   const connected = locationsIn(http).filter((location) => includeOf(service, location) !== undefined);
@@ -56,19 +67,19 @@ export function fitNginx(service: ProxiedService, url: URL, root: Directive): Si
     (one) => settersOf(one).includes('uwsgi_param') && inherited(one, 'uwsgi_param').length > 0,
   );
   const routes = otherRoutes(service, http, reached, backends);
-  const present =
+  const findingsIfConnected =
     uses === 'none'
       ? []
       : [...reached.flatMap((location) => findingsOf(service, location)), ...routes.map(uncheckedRoute)];
   if (service.queryParameter !== undefined) {
     const findings = starts.map((location) => finding('conflict', location, IN_QUERY));
-    return { ...NO_SITE, uses, backends, inheritsUwsgiParams, findings: [...present, ...findings] };
+    return { ...NO_SITE, uses, backends, inheritsUwsgiParams, findings: [...findingsIfConnected, ...findings] };
   }
 
   const servers = [...new Set(reached.map(serverOf))];
   const others = locationsIn(http)
     .filter((one) => routes.includes(one) || (servers.includes(serverOf(one)) && passesOf(one).length > 0))
-    .filter((one) => !reached.includes(one) && !isInternal(one) && !isTaken(service, one))
+    .filter((one) => !reached.includes(one) && !isInternal(one) && !hasForeignInclude(service, one))
     .filter((one) => conflictsOf(service, one).length === 0);
   const fitted = fitLocations(service, reached, others);
   const add = (where: string, context: string, block: Directive): Edit => {
@@ -95,7 +106,7 @@ export function fitNginx(service: ProxiedService, url: URL, root: Directive): Si
       ...forOtherServers.map((one): Edit => ({ ...one, state: 'optional' })),
     ],
     findings: [
-      ...present,
+      ...findingsIfConnected,
       ...fitted.findings,
       ...reached.flatMap((one) => [...conflictsOf(service, one), ...findingsOfLogs(service, http, one)]),
       ...sharedLocations(service, reached, starts),
@@ -106,6 +117,10 @@ export function fitNginx(service: ProxiedService, url: URL, root: Directive): Si
   };
 }
 
+/**
+ * Returns the include file and the edit for each location. The edits are required for the service's own locations
+ * (`reached`), and optional for `others`.
+ */
 function fitLocations(
   service: ProxiedService,
   reached: readonly Directive[],
@@ -119,14 +134,14 @@ function fitLocations(
   const relays = new Set(reached.flatMap(targetsOf).filter(isInternal));
   const editFor = (location: Directive): Edit => {
     const include = includeOf(service, location);
-    // A location with the general include checks the token today, and must go on doing so.
+    // A location with the general include already checks the token, and must continue to do so.
     const isRelay = include?.args[0]?.endsWith('.relay.conf') ?? relays.has(location);
     const text = isRelay ? relayingText(service, location, isLogged) : checkingText(service, location);
     const current = isGeneral(include) ? undefined : include?.args[0];
     let path = current ?? pathOf(service, location, isRelay, 0);
     for (let attempt = 0; (files.get(path)?.text ?? text) !== text; attempt += 1)
       path = pathOf(service, location, isRelay, attempt);
-    // The site's lines may hold a password.
+    // The file is secret because it repeats lines of the site, which may contain a password.
     if (!files.has(path)) files.set(path, { path, text, isSecret: true, isInUse: path === current });
     if (include !== undefined && current !== undefined && path !== current)
       findings.push(
@@ -153,7 +168,10 @@ function fitLocations(
   return { files: [...files.values()], edits, findings };
 }
 
-/** Browsers send a CORS preflight without the token, so the site's answer to it stays above the check. */
+/**
+ * Returns where in a location the include belongs, as a description and a directive. Browsers send a CORS preflight
+ * without the token, so the site's response to a preflight stays above the check.
+ */
 function placeIn(location: Directive, replaced: Directive | undefined): [string, Directive] {
   if (replaced !== undefined) return [`in ${location.text}, instead of this include`, replaced];
   const [first] = named(location, 'if', 'rewrite', 'break', 'return');
@@ -164,13 +182,19 @@ function placeIn(location: Directive, replaced: Directive | undefined): [string,
     : [`at the top of ${location.text}`, location];
 }
 
-/** The name depends on no line number or address, so one template serves many hosts. */
+/**
+ * Returns the path of a location's include. `attempt` varies the name if another location already uses it. The name
+ * depends on no line number or address, so that one configuration template serves many hosts.
+ */
 function pathOf({ directory }: ProxiedService, location: Directive, isRelay: boolean, attempt: number): string {
   const digest = hash('sha256', `${location.args.join('')} ${attempt}`, 'hex').slice(0, 6);
   return `${directory}/nginx-location-${digest}${isRelay ? '.relay' : ''}.conf`;
 }
 
-/** Adds nested locations, and those that pass a redirected request on. */
+/**
+ * Returns `starts` and all locations that their requests can reach: nested ones, and targets of internal redirects that
+ * forward the request further. Public locations of other services are left out.
+ */
 function reachedFrom(service: ProxiedService, starts: readonly Directive[]): Directive[] {
   const reached = new Set(starts);
   for (const location of reached) {
@@ -178,11 +202,12 @@ function reachedFrom(service: ProxiedService, starts: readonly Directive[]): Dir
       (one) => passesOf(one).length + named(one, 'try_files', 'rewrite').length > 0,
     );
     for (const next of [...named(location, 'location'), ...targets])
-      if (isInternal(next) || !isTaken(service, next)) reached.add(next);
+      if (isInternal(next) || !hasForeignInclude(service, next)) reached.add(next);
   }
   return [...reached];
 }
 
+/** Returns the public locations that forward requests to the service's backends without any service's token check. */
 function otherRoutes(
   { exemptPaths = [] }: ProxiedService,
   http: Directive,
@@ -190,7 +215,7 @@ function otherRoutes(
   backends: SiteFit['backends'],
 ): Directive[] {
   const servers = reached.map(serverOf);
-  // Unrelated sites share one FastCGI server.
+  // Unrelated sites share one FastCGI server, so the same address does not imply the same service.
   const reaches = (one: Directive): boolean =>
     (servers.includes(serverOf(one)) || named(one, 'fastcgi_pass').length === 0) &&
     sharesBackend(backends, backendsOf(http, one));
@@ -200,6 +225,10 @@ function otherRoutes(
     .filter((one) => [one, ...targetsOf(one).filter(isInternal)].some(reaches));
 }
 
+/**
+ * Returns a conflict for each of the service's locations that another service also checks, or to which locations
+ * outside the service redirect requests. The token check would reject those requests.
+ */
 function sharedLocations(
   service: ProxiedService,
   reached: readonly Directive[],
@@ -208,16 +237,18 @@ function sharedLocations(
   const outside = [...new Set(reached.map(serverOf))].flatMap(locationsIn).filter((one) => !reached.includes(one));
   const wouldBeLocked = outside.flatMap(targetsOf).filter((one) => !isInternal(one) && !starts.includes(one));
   return reached
-    .filter((one) => isTaken(service, one) || wouldBeLocked.includes(one))
+    .filter((one) => hasForeignInclude(service, one) || wouldBeLocked.includes(one))
     .map((one) =>
       finding('conflict', one, 'Another service also uses this location. Give each service its own location.'),
     );
 }
 
+/** Returns the problems with the include that a location of the service has, inherits or lacks. */
 function findingsOf(service: ProxiedService, location: Directive): Finding[] {
-  const around = lineage(location).find((one) => includeOf(service, one) !== undefined);
-  const include = around && includeOf(service, around);
-  if (around !== location || include === undefined) return findingsOfMissing(location, around, isGeneral(include));
+  const includingBlock = lineage(location).find((one) => includeOf(service, one) !== undefined);
+  const include = includingBlock && includeOf(service, includingBlock);
+  if (includingBlock !== location || include === undefined)
+    return findingsOfMissing(location, includingBlock, isGeneral(include));
   return [
     ...(isGeneral(include) ? findingsOfGeneral(service, location) : []),
     ...findingsOfOrder(location, include, isGeneral(include) || hasSecondCheck(location)),
@@ -225,15 +256,18 @@ function findingsOf(service: ProxiedService, location: Directive): Finding[] {
   ];
 }
 
+/** Returns the location's includes of generated files, for all services. */
 function includesOf(location: Directive): Directive[] {
   return named(location, 'include').filter(({ args: [path = ''] }) => basename(path).startsWith('nginx-location'));
 }
 
+/** Returns the location's include for this service, or `undefined` if it has none. */
 function includeOf({ directory }: ProxiedService, location: Directive): Directive | undefined {
   return includesOf(location).find(({ args: [path = ''] }) => dirname(path) === directory);
 }
 
-function isTaken(service: ProxiedService, location: Directive): boolean {
+/** Returns whether the location has a generated include other than this service's. */
+function hasForeignInclude(service: ProxiedService, location: Directive): boolean {
   return includesOf(location).some((include) => include !== includeOf(service, location));
 }
 

@@ -1,4 +1,8 @@
-/** Writes the include for one location. Wherever it adds to a list, it repeats what the location has inherited. */
+/**
+ * Generates the include that makes one nginx location check a service's shared token, for `fit-nginx.ts`. In nginx, a
+ * location that sets a list directive such as `proxy_set_header` no longer inherits that list. So wherever the include
+ * adds to a list, it repeats the lines that the location would have inherited.
+ */
 import { UNDECODED } from '@rollcall/core/text';
 import { changedHeaders, headerKey, headerVariable, logOfUnchecked, refusal, setHeader } from '../nginx.ts';
 import { generatedText, identifierOf, type ProxiedService, when } from '../proxy.ts';
@@ -6,8 +10,11 @@ import { accessRulesOf, effective, inherited, isInternal, locationsIn, settersOf
 import { type Directive, descendants, type Finding, finding, lineage, named } from './site.ts';
 
 /**
- * An `if` refuses wrong tokens, but nested locations and `limit_except` skip it. They inherit access rules, so a rule
- * that the site does not use is a second check. Under `satisfy any`, no rule can refuse a request alone.
+ * Returns the access directive that can serve as a second token check in this location, or `undefined` if none can.
+ *
+ * The first check is an `if`, which nested locations and `limit_except` blocks skip. They do inherit access rules, so
+ * an access directive that the site does not use itself can repeat the check. Under `satisfy any`, no single rule can
+ * refuse a request.
  */
 export function secondCheckOf(location: Directive): 'auth_request' | 'auth_basic' | undefined {
   const top = lineage(location).findLast(({ name }) => name === 'location') ?? location;
@@ -19,10 +26,12 @@ export function secondCheckOf(location: Directive): 'auth_request' | 'auth_basic
     : 'auth_basic';
 }
 
+/** Returns whether the location can have a second token check. See `secondCheckOf`. */
 export function hasSecondCheck(location: Directive): boolean {
   return secondCheckOf(location) !== undefined;
 }
 
+/** Returns the include that checks the token, logs the request, and rewrites the forwarded headers. */
 export function checkingText(service: ProxiedService, location: Directive): string {
   const logs = effective(location, 'access_log');
   const second = secondCheckOf(location);
@@ -37,17 +46,23 @@ export function checkingText(service: ProxiedService, location: Directive): stri
       'auth_basic_user_file /dev/null;',
     ),
     second === 'auth_request' ? `auth_request ${checkPath(service)};` : logByMirror(service, location),
-    // Without any access_log, nginx uses a built-in path that no line could repeat.
+    // Without any access_log, nginx logs to a built-in path. Adding one would replace that log, and no line could
+    // restore it.
     when(logs.length > 0, ...(isOff ? [] : repeat(inherited(location, 'access_log'))), logOfUnchecked(service)),
     headerLines(service, location),
   );
 }
 
-/** For an internal location. Requests that need no token may use it too, so it only changes headers. */
+/**
+ * Returns the include for an internal location that receives redirected requests. Requests that need no token may also
+ * reach it, so the include rewrites headers without checking the token. Unless `isLogged` says that requests were
+ * logged before the redirect, it also logs them.
+ */
 export function relayingText(service: ProxiedService, location: Directive, isLogged: boolean): string {
   return generatedText(isLogged ? [] : logByMirror(service, location), headerLines(service, location));
 }
 
+/** Returns the lines of a location, or inherited by it, with which the generated include cannot work. */
 export function conflictsOf(service: ProxiedService, location: Directive): Finding[] {
   const isChecked = hasSecondCheck(location) || isInternal(location);
   const deniesAll = ({ children }: Directive): boolean =>
@@ -71,6 +86,10 @@ export function conflictsOf(service: ProxiedService, location: Directive): Findi
   ];
 }
 
+/**
+ * Returns the lines that set the forwarded headers: the inherited ones, and then Rollcall's for each header that the
+ * site does not set itself.
+ */
 function headerLines(service: ProxiedService, location: Directive): string[] {
   const changed = changedHeaders(service, `$${identifierOf(service.name)}_login`);
   return settersOf(location).flatMap((setter) => {
@@ -84,10 +103,12 @@ function headerLines(service: ProxiedService, location: Directive): string[] {
   });
 }
 
+/** Returns whether a header directive forwards the caller's token header unchanged. */
 function passesToken({ header }: ProxiedService, { name, args: [key = '', value = ''] }: Directive): boolean {
   return key.toLowerCase() === headerKey(name, header).toLowerCase() && value.toLowerCase() === headerVariable(header);
 }
 
+/** Returns the lines that log the start of a request through a `mirror` subrequest to the check location. */
 function logByMirror(service: ProxiedService, location: Directive): string[] {
   const mirrors = effective(location, 'mirror').filter(({ args }) => args[0] !== 'off');
   return [
