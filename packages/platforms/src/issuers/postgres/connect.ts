@@ -1,4 +1,8 @@
-/** Short connections to PostgreSQL for its issuer. */
+/**
+ * Opens connections to PostgreSQL and PgBouncer for the PostgreSQL issuer, the agent component that creates and
+ * disables database logins. Each operation uses a new, short connection with a timeout. It logs in either as the
+ * issuer's own user, or with an application's login in order to test that login.
+ */
 import { addAbortListener } from 'node:events';
 import { unescape as decode } from 'node:querystring';
 import { decodeText } from '@rollcall/core/text';
@@ -11,35 +15,44 @@ import type { ServerAddress } from '../../database-settings.ts';
 import type { IssuerContext } from '../../issuer-provider.ts';
 import type { Query, Target } from './sql.ts';
 
+/** Where and how to connect. */
 export interface Endpoint {
+  /** The URL of the server, with the issuer's own user and the TLS parameters. */
   readonly postgres?: string;
-  /** The Compose service that the host in `postgres` stands for. */
+  /** The Compose service (`compose:PROJECT/SERVICE`) that the host name in `postgres` refers to. */
   readonly container?: string | undefined;
   readonly passwordFile?: string | undefined;
-  /** Replaces the address in the URL. */
+  /** If set, it is used instead of the address in the URL. */
   readonly address?: ServerAddress | undefined;
-  /** PgBouncer's console refuses options. */
+  /** Whether this is PgBouncer's admin console, which rejects the `options` startup parameter. */
   readonly isConsole?: boolean;
-  /** For the method `peer`: the user of this machine that opens the socket. */
+  /** For `peer` authentication: the Unix user as whom the socket is opened. */
   readonly peer?: string;
 }
 
 type ConnectPorts = Pick<IssuerContext, 'timeoutMs' | 'signal' | 'readFile' | 'clock'>;
 
-/** `pid` is the process id that the other side has announced for cancelling queries. */
+/**
+ * The work to do on a connection. `pid` is the process id that the server or pooler announced for canceling queries.
+ */
 type Act<T> = (query: Query, pid: number) => Promise<T>;
 
+/** Connects, runs `act`, closes the connection, and returns the result of `act`. */
 export type Open = <T>(target: Target, act: Act<T>) => Promise<T>;
 
 const CONSOLE_LOGIN_MS = 5_000;
 
-/** With `auth_user`, PgBouncer 1.18 never answers a console user that its `auth_file` lacks. */
+/**
+ * Thrown if PgBouncer's console does not answer a login. With `auth_user` set, PgBouncer 1.18 never answers a console
+ * user that is missing from its `auth_file`.
+ */
 export class SilentConsole extends Error {
   constructor() {
     super('no response; check that PgBouncer’s auth_file lists the console user');
   }
 }
 
+/** Returns the host and port of a PostgreSQL URL. The query parameters `host` and `port` take precedence. */
 export function addressOf(postgres: string): ServerAddress {
   const { hostname, port, searchParams } = new URL(postgres);
   return {
@@ -48,11 +61,15 @@ export function addressOf(postgres: string): ServerAddress {
   };
 }
 
+/**
+ * Returns a function that opens a connection to `server` for each call. The call fails if it exceeds the context's
+ * timeout, or if the context's signal aborts. Without an `sslmode`, it uses TLS if the server supports it.
+ */
 export function createConnect(server: Endpoint, context: ConnectPorts): Open {
   const { timeoutMs, signal, clock } = context;
   const session = async <T>(url: URL, act: Act<T>): Promise<T> => {
     const client = new pg.Client(await locate(configOf(url), server));
-    // The pending call gets the same error. Without a listener, Node would end the process.
+    // The pending call receives the same error. Without a listener, the event would crash the process.
     client.on('error', () => undefined);
     const stop = () => client.connection.stream.destroy(new Error(`PostgreSQL did not answer within ${timeoutMs} ms`));
     const cancelTimer = clock.after(timeoutMs, stop);
@@ -79,7 +96,7 @@ export function createConnect(server: Endpoint, context: ConnectPorts): Open {
   return async (target, act) => {
     const url = await urlOf(server, target, context);
     if (url.searchParams.has('sslmode')) return session(url, act);
-    // Like libpq's default, which the driver lacks: TLS if the server has it.
+    // Emulate libpq's default of `prefer`, which the driver lacks: try TLS first, and fall back if it is unsupported.
     url.searchParams.set('sslmode', 'require');
     return session(url, act).catch((error: unknown) => {
       if (!String(error).includes('does not support SSL')) throw error;
@@ -94,7 +111,10 @@ function configOf(url: URL): pg.ClientConfig {
   return typeof config.ssl === 'object' ? { ...config, ssl: withSystemRoots(config.ssl) } : config;
 }
 
-/** Only containers can resolve the name of a service. A certificate must still have that name. */
+/**
+ * Replaces the host name of a Compose service with its container's IP address, because only containers can resolve that
+ * name. The certificate is still checked against the name.
+ */
 async function locate(config: pg.ClientConfig, { postgres = '', container }: Endpoint): Promise<pg.ClientConfig> {
   const { host, ssl } = config;
   if (container === undefined || host !== addressOf(postgres).host) return config;
@@ -102,7 +122,10 @@ async function locate(config: pg.ClientConfig, { postgres = '', container }: End
   return { ...config, ...named, host: await findServerAddress(container) };
 }
 
-/** Takes no parameters from a login, because they come from the hub and can name files. */
+/**
+ * Returns the connection URL for `target`. It does not copy a login's parameters, because they come from the hub and
+ * can refer to files on this host. The only exception is `sslmode=disable`, when connecting to the login's own address.
+ */
 async function urlOf(
   { postgres = '', passwordFile, address, isConsole }: Endpoint,
   target: Target,
@@ -120,11 +143,13 @@ async function urlOf(
     set('port', String(address.port));
   }
   if (login === undefined) {
-    // The logins can create functions in other schemas. And a statement must not take effect after the issuer gave up.
+    // Restrict `search_path`, because the application's logins can create functions in other schemas. The statement
+    // timeout keeps a statement from taking effect after the issuer gave up.
     let options = `-c search_path=pg_catalog -c statement_timeout=${timeoutMs}`;
     const user = url.searchParams.get('user') ?? decode(url.username);
     if (setsRole === true) options += ` -c role=${user.replaceAll(/[\s\\]/g, '\\$&')}`;
-    // A dead synchronous standby would keep a leaked login alive. The issuer waits for standbys by itself.
+    // Commit locally, or an unavailable synchronous standby would keep a leaked login valid. The issuer waits for
+    // standbys separately.
     if (isConsole !== true) set('options', `${options} -c synchronous_commit=local`);
     if (passwordFile !== undefined) set('password', decodeText(await readFile(passwordFile))?.trim() ?? '');
     return url;
@@ -140,10 +165,13 @@ async function urlOf(
   return url;
 }
 
-/** The driver would take libpq's `sslrootcert=system` for a file. */
+/**
+ * Translates libpq's `sslrootcert=system`, which the driver would treat as a file name, into `sslmode=verify-full`.
+ * Throws if a different `sslmode` is set.
+ */
 function replaceSystemRoot(parameters: URLSearchParams): void {
   if (parameters.get('sslrootcert') !== 'system') return;
-  // Anyone can get a certificate for some name from a public CA.
+  // The host name must be verified, because anyone can get a certificate from a public CA for some name.
   if ((parameters.get('sslmode') ?? 'verify-full') !== 'verify-full')
     throw new Error('sslrootcert=system needs sslmode=verify-full');
   parameters.delete('sslrootcert');

@@ -1,4 +1,8 @@
-/** Finds the lines of pg_hba.conf whose callers would be refused under another login. */
+/**
+ * Evaluates the rules of pg_hba.conf, to find clients that can connect with the current login role but would be
+ * rejected with the role that a rotation moves them to. Such a line is called "closed". The issuer uses this for
+ * warnings and checks (`hba.ts`), and the setup uses it to suggest additional lines (`hba-lines.ts`).
+ */
 import { BlockList, isIP } from 'node:net';
 
 /** A row of `pg_hba_file_rules`. */
@@ -10,20 +14,22 @@ export interface HbaRule {
   readonly address: string | null;
   readonly netmask: string | null;
   readonly method: string;
-  /** Only those about client certificates. */
+  /** The line's options, limited to those about client certificates. */
   readonly options?: readonly string[];
 }
 
 export interface HbaRole {
   readonly name: string;
-  /** All roles that it is a member of, and itself. */
+  /** The role itself, and all roles that it is a member of. */
   readonly groups: readonly string[];
 }
 
-/** With any other method, a caller does not get in by the credential. */
+/** The authentication methods under which a client can connect with just the user name and password in the secret. */
 export const METHODS: ReadonlySet<string | undefined> = new Set(['scram-sha-256', 'md5', 'password', 'trust']);
+/** Matches the entries in the database column that are keywords or regular expressions instead of names. */
 const NO_DATABASE_NAME = /^(?:all|sameuser|samerole|samegroup|replication|\/.*)$/;
 
+/** The kinds of connection that each type of line matches. */
 const TRANSPORTS: Readonly<Record<string, readonly string[]>> = {
   local: ['local'],
   host: ['tls', 'plain'],
@@ -32,7 +38,11 @@ const TRANSPORTS: Readonly<Record<string, readonly string[]>> = {
   hostnogssenc: ['tls', 'plain'],
 };
 
-/** Imagines callers from the network of each line. As in the server, the first line that matches decides. */
+/**
+ * Returns the lines that let a client connect as `from` but not as `to`. If an earlier line is what keeps `to` out,
+ * that line is returned instead. The function simulates a client from the network of each line, for `dbname` and each
+ * database on that line. As in the server, the first matching line decides.
+ */
 export function findClosedLines(rules: readonly HbaRule[], from: HbaRole, to: HbaRole, dbname: string): HbaRule[] {
   const relevant = rules.filter((rule) => hasUser(rule, from) || hasUser(rule, to));
   if (relevant.every((rule) => hasUser(rule, from) === hasUser(rule, to) && !rule.databases.includes('sameuser')))
@@ -57,6 +67,7 @@ export function findClosedLines(rules: readonly HbaRule[], from: HbaRole, to: Hb
   return [...closed];
 }
 
+/** Describes the addresses that a line matches, for a message. */
 export function networkOf({ address, netmask }: HbaRule): string {
   if (address === 'all') return 'any address';
   return netmask === null ? (address ?? 'the Unix socket') : `${address}/${prefixOf(netmask)}`;
@@ -78,12 +89,14 @@ function matches(word: string, name: string): boolean {
   try {
     return new RegExp(word.slice(1)).test(name);
   } catch {
-    // The server's dialect has more forms.
+    // PostgreSQL's regular expressions have syntax that JavaScript lacks.
     return false;
   }
 }
 
-/** Whether the line matches every address of another one. Host names are not resolved. */
+/**
+ * Returns a test for whether this line matches every address that another line matches. Host names are not resolved.
+ */
 function coverOf({ address, netmask }: HbaRule): (other: HbaRule) => boolean {
   if (address === null || netmask === null) return (other) => address === 'all' || other.address === address;
   const network = new BlockList();
@@ -96,6 +109,7 @@ function coverOf({ address, netmask }: HbaRule): (other: HbaRule) => boolean {
       : prefixOf(other.netmask) >= prefix && network.check(other.address ?? '', family);
 }
 
+/** Returns the prefix length of an IPv4 or IPv6 netmask. */
 function prefixOf(netmask: string): number {
   const radix = netmask.includes(':') ? 16 : 10;
   const bits = netmask.split(/[.:]/).map((part) => Number.parseInt(part || '0', radix).toString(2));

@@ -35,7 +35,7 @@ it.each([
   ['alone', [], 1],
   ['after a wrong password', [{ user: 'app_a', refusal: 'password' }], 0],
   ['where the login has got in', [{ user: 'app_a' }], 0],
-] as const)('judges a refusal %s', (_when, before, count) => {
+] as const)('decides whether to report a pg_hba.conf rejection %s', (_when, before, count) => {
   const passages = new Passages([], 0);
   for (const more of [{}, ...before, { user: 'app_a', refusal: 'hba' } as const])
     passages.note({ ...login, ...more }, false);

@@ -1,4 +1,9 @@
-/** pg_hba.conf can admit a login by name. The issuer reads its rules if it may, and otherwise infers them from the log. */
+/**
+ * Checks that pg_hba.conf allows the new login of a rotation from everywhere that clients of the old login connect
+ * from. A rotation moves programs to another role, and pg_hba.conf can allow roles by name. The issuer reads the rules
+ * from `pg_hba_file_rules` if it has permission. It also tracks, from the server's log, which line allowed which login
+ * from which address (`hba-passages.ts`), and relies on that alone if it cannot read the rules.
+ */
 import { LOGIN_TEST } from '@rollcall/core/internal/login-test';
 import { postgresLoginOf } from '@rollcall/core/issuers';
 import type { Passage } from '../../admission.ts';
@@ -13,11 +18,15 @@ const SERVER = `
   select extract(epoch from pg_conf_load_time())::text as "loadedAt", current_database() as database,
     has_table_privilege('pg_hba_file_rules', 'select')
       and has_function_privilege('pg_hba_file_rules()', 'execute') as "mayRead"`;
+/** Selects the lines of pg_hba.conf as `HbaRule` rows. */
 export const RULES = `
   select line_number as line, type, database as databases, user_name as users, address, netmask, auth_method as method,
     array(select one from unnest(options) one where one like 'client%') as options
   from pg_hba_file_rules where type is not null`;
-/** Unlike `pg_has_role`, pg_hba.conf does not count a superuser as a member of every role. */
+/**
+ * Selects the given roles and all roles that they are members of. It avoids `pg_has_role`, which counts a superuser as
+ * a member of every role, whereas pg_hba.conf does not.
+ */
 export const GROUPS = `
   with recursive found as (
     select oid from pg_roles where rolname = any($1)
@@ -25,17 +34,24 @@ export const GROUPS = `
   select pg_get_userbyid(oid) as name from found`;
 
 interface Server {
+  /** When the server last loaded its configuration. */
   readonly loadedAt: string;
   readonly database: string;
+  /** The lines of pg_hba.conf, or `undefined` if the issuer may not read them. */
   readonly rules: readonly HbaRule[] | undefined;
 }
 
 export interface HbaWatch {
-  /** For each login in the log of the primary. */
+  /** Must be called for each login in the primary's log. */
   readonly onLogin: (login: LoggedLogin) => void;
+  /**
+   * Returns the issuer with an `admits` method, a `warn` that also covers pg_hba.conf, and a `usage` that stores the
+   * observed logins in the cursor.
+   */
   extend(issuer: Issuer): Issuer;
 }
 
+/** Creates the pg_hba.conf checks for an issuer with this owner role and these login roles. */
 export function watchHba(
   { connect, application, clock }: Pick<PostgresPorts, 'connect' | 'application' | 'clock'>,
   { owner = '', logins = [] }: { readonly owner?: string; readonly logins?: readonly string[] },
@@ -47,19 +63,25 @@ export function watchHba(
   const readServer = async (query: Query): Promise<Server> => {
     const [row] = await query<{ loadedAt: string; database: string; mayRead: boolean }>(SERVER);
     const { loadedAt = '', database = '', mayRead = false } = row ?? {};
-    // The view shows the file, but an edit takes effect only with the next reload.
+    // The view shows the file on disk, but an edit takes effect only with a reload. So read it again only after one.
     if (server?.loadedAt !== loadedAt || server.rules === undefined || !mayRead)
       server = { loadedAt, database, rules: mayRead ? await query<HbaRule>(RULES) : undefined };
     return server;
   };
 
-  /** A login that does not exist yet will be a member of the owner. */
+  /**
+   * Returns a role with its groups. It includes the owner's groups, because a login that does not exist yet will be
+   * created as a member of the owner role.
+   */
   const readRole = async (query: Query, name: string): Promise<HbaRole> => {
     const rows = await query<{ name: string }>(GROUPS, [[name, owner]]);
     return { name, groups: [name, ...rows.map((row) => row.name)] };
   };
 
-  /** Names the first of `successors` that a line keeps out. */
+  /**
+   * Describes the first of `successors` that pg_hba.conf rejects somewhere where it allows the current login. Returns
+   * `undefined` if there is none, or if the rules cannot be read.
+   */
   const describeClosed = (current: string, successors: readonly string[]): Promise<string | undefined> =>
     connect({ application }, async (query) => {
       const { rules, database } = await readServer(query);
@@ -84,7 +106,8 @@ export function watchHba(
         const { loadedAt } = await connect({ application }, readServer);
         passages = new Passages(cursor.admission?.passages ?? [], clock.now());
         return issuer.usage(versions, cursor, note, leniency).finally(() => {
-          // Also the lines just read, which may be from before the reload.
+          // After a reload, mark everything as outdated, including the log lines just read, which may predate the
+          // reload.
           if (cursor.admission?.loadedAt !== loadedAt) passages.outdate();
           cursor.admission = { loadedAt, passages: passages.list() };
         });

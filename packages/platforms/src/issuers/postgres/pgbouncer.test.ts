@@ -4,7 +4,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import type { IssuerContext } from '../../issuer-provider.ts';
 import { createPgBouncer } from './pgbouncer.ts';
 
-it('names auth_file if the console does not answer a login, and pauses before the next one', async () => {
+it('mentions auth_file if the console does not answer a login, and pauses before the next one', async () => {
   const server = createServer((socket) => socket.on('error', () => undefined).resume());
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => void server.close());

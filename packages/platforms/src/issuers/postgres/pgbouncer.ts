@@ -1,41 +1,53 @@
-/** The admin console of one PgBouncer. It knows only fixed commands, and its columns vary with the version. */
+/**
+ * A client for the admin console of one PgBouncer. The PostgreSQL issuer uses it to see the clients behind the pooler,
+ * which the database server cannot see, and to disconnect them after a leak. The console supports only fixed commands,
+ * and the columns in their results vary with PgBouncer's version.
+ */
 import type { PostgresLogin } from '@rollcall/core/issuers';
 import { formatServerAddress } from '../../database-settings.ts';
 import type { IssuerContext } from '../../issuer-provider.ts';
 import { addressOf, createConnect, type Open, SilentConsole } from './connect.ts';
 import { type Query, quoteName } from './sql.ts';
 
+/** A row of SHOW CLIENTS or SHOW SERVERS. */
 export interface PoolSocket {
   readonly user: string;
   readonly database: string;
   readonly addr: string;
-  /** For a server connection, the id of its backend. */
+  /** For a server connection, the process id of its PostgreSQL backend. */
   readonly remote_pid: number;
   readonly application_name?: string | null;
-  /** Only in versions that have KILL_CLIENT. */
+  /** The connection's id. Present only in versions that support KILL_CLIENT. */
   readonly id?: string | number;
 }
 
 export interface Pools {
   readonly clients: readonly PoolSocket[];
   readonly backends: readonly PoolSocket[];
+  /** PgBouncer's `server_idle_timeout`, or infinity if that is disabled. */
   readonly idleTimeoutMs: number;
 }
 
 export interface PgBouncer {
   readonly name: string;
-  /** `dbname` is the database that the credential names. */
+  /** Returns the client and server connections for this issuer's cluster. `dbname` is the credential's database. */
   read(dbname: string): Promise<Pools>;
-  /** Throws the remedy if it cannot. */
+  /** Disconnects the clients of the login's user. Throws an error with the remedy if any remain. */
   endClients(login: PostgresLogin): Promise<void>;
-  /** Warns if it takes the password of one of these roles from its own file, or cannot end a leaked client. */
+  /**
+   * Returns a warning if PgBouncer takes the password of one of these roles from its own file, so that it would reject
+   * a new password, and another if it is too old to disconnect individual clients.
+   */
   warn(logins: readonly string[]): Promise<string[]>;
 }
 
 export const USE_AUTH_QUERY =
   'Set `auth_user` in its configuration, remove the logins from its `auth_file`, and restart it.';
 
-/** A pass logs in several times, and PgBouncer keeps the socket of each login that it does not answer. */
+/**
+ * How long to stop connecting after an unanswered login. Each run of the issuer logs in several times, and PgBouncer
+ * keeps the socket of every login that it does not answer.
+ */
 const SILENCE_PAUSE_MS = 30_000;
 
 interface Options {
@@ -46,6 +58,10 @@ interface Options {
   readonly servers: readonly string[];
 }
 
+/**
+ * Returns a client for the console at `url`. Each call opens its own connection. For 30 seconds after an unanswered
+ * login, calls throw `SilentConsole` without connecting.
+ */
 export function createPgBouncer(
   { url, passwordFile, application, servers }: Options,
   context: IssuerContext,
@@ -70,7 +86,7 @@ export function createPgBouncer(
     const targets = new Map(
       rows.map((row) => [row.name, formatServerAddress({ host: row.host ?? '', port: row.port })]),
     );
-    // The pooler may also serve other clusters, whose roles have the same names.
+    // Ignore the databases of other clusters that this pooler serves, because their roles can have the same names.
     const ours = [...targets.values()].filter((target) => target === targets.get(dbname) || servers.includes(target));
     const isOurs = ({ database }: PoolSocket): boolean =>
       database !== 'pgbouncer' && (ours.length === 0 || ours.includes(targets.get(database) ?? ''));
@@ -89,7 +105,7 @@ export function createPgBouncer(
       connect({ application }, async (query) => {
         const list = async (): Promise<PoolSocket[]> =>
           (await read(query, dbname)).clients.filter((one) => one.user === user);
-        // The client may have left meanwhile, so only the second list counts.
+        // Ignore errors, because a client may already have left. The second listing shows whether any remain.
         for (const { id } of await list())
           if (id !== undefined) await query(`KILL_CLIENT ${BigInt(id)}`).catch(() => undefined);
         const [left] = await list();
@@ -110,7 +126,7 @@ export function createPgBouncer(
           warnings.push(
             `${name} has ${known.name} in its own list of users, so it will not accept the new login. ${USE_AUTH_QUERY}`,
           );
-        // Later versions may also list the users that they have looked up.
+        // From 1.23 on, SHOW USERS may also list users found with `auth_query`, so warn only if `auth_user` is not set.
         else if (known !== undefined && (await settingOf(query, 'auth_user')) === '')
           warnings.push(
             `${name} will not accept the new login, unless the database has its own \`auth_user\`. ${USE_AUTH_QUERY}`,

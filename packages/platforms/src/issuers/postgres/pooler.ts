@@ -1,4 +1,8 @@
-/** Notices a pooler at the address in a credential. Its clients are invisible at the server. */
+/**
+ * Detects a connection pooler, such as PgBouncer, at the address in a PostgreSQL credential. A pooler matters to a
+ * rotation because the server cannot see its clients, and because it may have its own copy of the password. The issuer
+ * probes the address by logging in there, and reads the clients from the admin consoles in the `pgbouncer` setting.
+ */
 import { encodeHex } from '@rollcall/core/bytes';
 import type { PostgresLogin } from '@rollcall/core/issuers';
 import { formatServerAddress } from '../../database-settings.ts';
@@ -10,30 +14,49 @@ import { recordRefusals, type Servers } from './servers.ts';
 import type { PostgresSettings } from './settings.ts';
 
 export interface Poolers {
+  /** The consoles in the `pgbouncer` setting. */
   readonly consoles: readonly PgBouncer[];
-  /** Never rejects. Through a pooler this is a use, so an address is probed again only with a new login. */
+  /**
+   * Logs in at the credential's address to find out whether it is a pooler, and remembers the result. Never throws. A
+   * login through a pooler counts as a use, so a known address is probed again only if `isNew` marks a new login.
+   */
   probe(login: PostgresLogin, isNew: boolean): Promise<void>;
-  /** Never rejects. `unseen` names the poolers whose clients are missing. */
+  /**
+   * Returns the connections that the consoles show. `unseen` describes the poolers whose clients the issuer cannot see.
+   * Never throws.
+   */
   read(dbname: string): Promise<{ readonly pools: readonly Pools[]; readonly unseen: readonly string[] }>;
-  /** The address of a pooler at which this password works. One that does not answer in time is left out. */
+  /**
+   * Returns the address of a pooler that accepts this password, or `undefined` if none does. Ignores a pooler that does
+   * not answer in time, or that accepts any password.
+   */
   findAccepting(login: PostgresLogin): Promise<string | undefined>;
+  /** Returns warnings about poolers that may not work with a new login. */
   warn(): Promise<string[]>;
 }
 
 interface Finding {
   readonly address: string;
-  /** `listed`: one of the consoles shows its clients. */
+  /**
+   * What the probe found: the server itself (`direct`), a pooler whose clients a configured console shows (`listed`),
+   * another pooler (`unlisted`), or no clear result (`unknown`).
+   */
   readonly kind: 'direct' | 'listed' | 'unlisted' | 'unknown';
   readonly cause?: string;
+  /** The role as which the pooler logs in to the server, if it differs from the client's user. */
   readonly forcedUser?: string | undefined;
 }
 
-/** A pooler announces a process id of its own, and a relay passes the server's on. */
+/**
+ * Reveals a pooler: it announces its own process id at login, which differs from that of the backend. A plain TCP relay
+ * passes on the server's id.
+ */
 const PROBE = 'select pg_backend_pid() as pid, session_user as user';
 
-/** If the server refuses a login, PgBouncer lets its client wait. */
+/** The timeout for testing a disabled password. If the server rejects a login, PgBouncer keeps its client waiting. */
 const DISABLED_TEST_MS = 5_000;
 
+/** Creates the pooler detection for one issuer. `application` is the `application_name` of the issuer's own logins. */
 export function createPoolers(
   settings: PostgresSettings,
   context: IssuerContext,
@@ -47,7 +70,10 @@ export function createPoolers(
   );
   const connect = createConnect(settings, context);
   let found: Finding | undefined;
-  /** A waiting rotation causes no further probe, so a failed one is repeated once, when the consoles answer. */
+  /**
+   * The login of a probe that gave no clear result. A waiting rotation triggers no further probe, so `read` repeats
+   * that probe once, as soon as all consoles answer.
+   */
   let retryWith: PostgresLogin | undefined;
 
   const readConsoles: Poolers['read'] = async (dbname) => {
@@ -60,15 +86,15 @@ export function createPoolers(
     };
   };
 
-  const look = (login: PostgresLogin, address: string): Promise<Finding> => {
+  const inspectAddress = (login: PostgresLogin, address: string): Promise<Finding> => {
     const marker = `${application}-${encodeHex(context.random(6))}`;
     return connect({ application: marker, login, asCaller: true }, async (query, announced): Promise<Finding> => {
       const [row] = await query<{ pid: number; user: string }>(PROBE);
       if (row?.pid === announced) return { address, kind: 'direct' };
       const { pools, unseen } = await readConsoles(login.dbname);
-      // The pooler keeps the server connection and its name, which must not stay marked as the issuer's own.
+      // The pooler reuses this server connection with its application name, so it must not stay marked as the issuer's.
       await query(`set application_name = ''`);
-      // Old consoles show no application.
+      // Old versions of PgBouncer do not show the application name, so the user alone must match there.
       const isListed = pools.some(({ clients }) =>
         clients.some(({ user, application_name: name = marker }) => user === login.user && name === marker),
       );
@@ -85,13 +111,13 @@ export function createPoolers(
     const address = formatServerAddress({ host: login.host, port: Number(login.port) });
     const known = found?.address === address && found.kind !== 'unknown' ? found : undefined;
     if (login.host === '' || (known !== undefined && !isNew)) return;
-    found = await look(login, address).catch(
+    found = await inspectAddress(login, address).catch(
       (error: unknown): Finding | undefined =>
         known ?? (servers.includes(address) ? undefined : { address, kind: 'unknown', cause: describeError(error) }),
     );
   };
 
-  /** `postgres` gives the options for TLS. */
+  /** Returns whether the login succeeds at its own address. The URL `postgres` supplies the TLS options. */
   const works = async (postgres: string, login: PostgresLogin): Promise<boolean> => {
     const container = postgres === settings.postgres ? settings.container : undefined;
     const open = createConnect({ postgres, container }, { ...context, timeoutMs: DISABLED_TEST_MS });
@@ -105,7 +131,7 @@ export function createPoolers(
     if (own.host !== '' && found?.kind !== 'direct' && !servers.includes(formatServerAddress(own))) places.push(own);
     const answers = places.map(async ({ url, host, port }) => {
       const there = { ...login, host, port: String(port) };
-      // Where any password works, this one gives no access.
+      // If a wrong password works too, the pooler does not check passwords, and this one grants no extra access.
       const isChecked = async (): Promise<boolean> => !(await works(url, { ...there, password: 'wrong' }));
       return (await works(url, there)) && (await isChecked()) ? formatServerAddress({ host, port }) : undefined;
     });
@@ -143,7 +169,7 @@ export function createPoolers(
         return [
           `The pooler at ${found.address} will accept the new login only if it looks up passwords on the database server, which the issuer cannot check. For PgBouncer: ${USE_AUTH_QUERY}`,
         ];
-      // A console that does not answer is an unverified item.
+      // Ignore a console that does not answer, because `read` already reports it, as an unverified item.
       return (await Promise.all(consoles.map((one) => one.warn(settings.logins ?? []).catch(() => [])))).flat();
     },
   };

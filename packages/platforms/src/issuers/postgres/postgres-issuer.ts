@@ -1,4 +1,13 @@
-/** Each version has its own login role, and all act as one owner role. A role has only one password, so one role would not do. */
+/**
+ * The rotation steps of the PostgreSQL issuer on one server. A PostgreSQL role has only one password, so each version
+ * of the secret uses its own login role, from the setting `logins`. All of them act as one "owner" role, which has the
+ * privileges and owns the tables. The owner can itself be one of the logins.
+ * - `create` creates or re-enables the next login role with a new password, and copies the current role's settings.
+ * - `assertUsable` verifies that the new login works and has the same privileges.
+ * - `disable` sets NOLOGIN, or expires the password if the role is the owner. After a leak, it also closes sessions.
+ *
+ * `topology.ts` extends these steps to standbys and poolers.
+ */
 
 import { encodeHex } from '@rollcall/core/bytes';
 import { withLogin } from '@rollcall/core/internal/credentials';
@@ -18,7 +27,7 @@ const NOT_AUTHORIZED = '28000';
 const NO_LOGIN =
   'the secret is not a PostgreSQL login; unassign it from its hosts, delete it, and import the URL with --issuer: see docs/reference/credential-shapes.md';
 
-/** The state that decides whether the issuer may change these roles. */
+/** Selects the catalog state that determines whether the issuer may change these roles. `check` caches by it. */
 const ACCESS = `
   with involved as (select * from pg_roles where rolname = any($1) or pg_has_role(oid, 'member'))
   select current_setting('transaction_read_only'), pg_postmaster_start_time(),
@@ -31,11 +40,17 @@ export interface Roles {
   readonly logins?: readonly string[];
 }
 
+/**
+ * Returns the issuer's operations, except `usage`, for the server behind `ports.connect`. `create`, `check` and
+ * `enable` throw if the role to be enabled can already log in with another password, because something may be using it.
+ */
 export function createPostgresIssuer(ports: PostgresPorts, { owner = '', logins = [] }: Roles): Omit<Issuer, 'usage'> {
   const { connect, application } = ports;
   const asAdmin = <T>(act: (query: Query) => Promise<T>) => connect({ application }, act);
 
-  /** Values come from the hub, which must not choose the role that the issuer changes. */
+  /**
+   * Parses a value, and throws unless its role is in `logins`. The hub must not choose which role the issuer changes.
+   */
   const loginOf = (value: string): PostgresLogin => {
     const login = postgresLoginOf(value);
     if (login === undefined) throw new Error(NO_LOGIN);
@@ -46,14 +61,16 @@ export function createPostgresIssuer(ports: PostgresPorts, { owner = '', logins 
   const test = (value: string): Promise<boolean> =>
     connect({ application, login: loginOf(value) }, async () => true).catch((error: unknown) => {
       const { code, routine } = error as { code?: string; routine?: string };
-      // A refusal by pg_hba.conf has the same code as NOLOGIN, but says nothing about other addresses.
+      // A rejection by pg_hba.conf has the same code as NOLOGIN. It must throw instead of returning `false`, because
+      // the password may still work from other addresses.
       if (code === WRONG_PASSWORD || (code === NOT_AUTHORIZED && routine === 'InitializeSessionUserId')) return false;
       throw error;
     });
 
+  /** Chooses the role that the next version uses. */
   const stepOf = (current: string, { returns }: Course): Copy => {
     const from = loginOf(current).user;
-    // Every login can change the owner's password, so the owner is the last choice unless the rotation returns to it.
+    // Every login can change the owner's password, so choose the owner only as a last resort, or to return to it.
     const other = logins.find((name) => name !== from && name !== owner) ?? owner;
     return { from, to: returns && from !== owner && logins.includes(owner) ? owner : other, owner };
   };
@@ -68,7 +85,10 @@ export function createPostgresIssuer(ports: PostgresPorts, { owner = '', logins 
     await query(`alter role ${quoteName(user)} login valid until 'infinity' password '${verifier}'`);
   };
 
-  /** Leaves its transaction open. Returns why a setting could not be copied, if one could not. */
+  /**
+   * Creates and enables the role `step.to`, in a transaction that the caller must commit or roll back. Returns the
+   * reason why a setting could not be copied, or `undefined` if all were copied.
+   */
   const prepare = async (query: Query, step: Copy, password: string): Promise<string | undefined> => {
     const { to } = step;
     const name = quoteName(to);
@@ -88,19 +108,24 @@ export function createPostgresIssuer(ports: PostgresPorts, { owner = '', logins 
     const value = withLogin(current, { user: step.to, password: attempt.seed });
     await asAdmin(async (query) => {
       if (isEnabled(await findRole(query, step.to), owner) && (await test(value))) return;
-      // A setting must not keep a leaked login from getting a successor. `assertUsable` reports it before hosts switch.
+      // Ignore a setting that cannot be copied, which must not keep a leaked login from being replaced. `assertUsable`
+      // reports it before hosts switch.
       await prepare(query, step, attempt.seed);
       await query('commit');
     }).catch(explainDenial);
     return value;
   };
 
-  /** Runs a rotation's statements and rolls them back. Servers may audit them, so they run again only after roles have changed. */
+  /** The catalog state with which `check` last passed. */
   let passedWith: string | undefined;
+  /**
+   * Runs a rotation's statements and rolls them back. Servers may audit those statements, so after a success they run
+   * again only when the catalog state has changed.
+   */
   const check = async (current: string, course: Course = {}): Promise<void> => {
     const step = stepOf(current, course);
     const password = encodeHex(ports.random(32));
-    // Throws if the credential has no place for another user.
+    // Throws if the credential's format cannot contain a different user name.
     withLogin(current, { user: step.to, password });
     await asAdmin(async (query) => {
       const access = JSON.stringify([step, await query(ACCESS, [[owner, ...logins]])]);
@@ -108,7 +133,7 @@ export function createPostgresIssuer(ports: PostgresPorts, { owner = '', logins 
       await assertChangeable(query, owner, step.from);
       const obstacle = await prepare(query, step, password);
       if (obstacle !== undefined) throw new Error(obstacle);
-      // A session that locks its own role must not hold up the issuer.
+      // A session that holds a lock on its own role must not block the issuer.
       await query(`set local lock_timeout = '2s'`);
       await disableRole(query, step.from);
       await query('rollback');
@@ -116,9 +141,12 @@ export function createPostgresIssuer(ports: PostgresPorts, { owner = '', logins 
     }).catch(explainDenial);
   };
 
-  /** Compares names without a login, because an operator may have locked out a leaked version. */
+  /**
+   * Lists the enabled login roles. It matches them to `known` by name and does not try to log in, because an operator
+   * may have locked out a leaked version.
+   */
   const list = async (known: readonly string[]): Promise<ListedCredential[]> => {
-    // The login that is in use would otherwise be reported as one to revoke.
+    // Without this check, the role of a value that cannot be parsed would be reported as unknown and to be revoked.
     if (known.some((value) => postgresLoginOf(value) === undefined)) throw new Error(NO_LOGIN);
     const enabled: string[] = [];
     await asAdmin(async (query) => {
@@ -128,8 +156,9 @@ export function createPostgresIssuer(ports: PostgresPorts, { owner = '', logins 
   };
 
   /**
-   * A pooler may ignore the owner's expiry, so its password always goes. Another role keeps it until it is destroyed, because the
-   * log then names a refused program.
+   * Disables a role if it exists. The owner's password is always removed, because a pooler may ignore its expiry.
+   * Another role keeps its password until it is destroyed, so that the server's log identifies programs that still try
+   * it.
    */
   const disableRole = async (query: Query, user: string, destroys = false): Promise<void> => {
     if ((await findRole(query, user)) === undefined) return;
@@ -138,16 +167,19 @@ export function createPostgresIssuer(ports: PostgresPorts, { owner = '', logins 
   };
 
   const endOwnerSessions = createSessionEnder(ports);
+  /** Disables the value's role, unless a value in `keep` uses the same role. If urgent, also closes its sessions. */
   const end = async (value: string, { keep, isUrgent }: Ending, destroys = false): Promise<void> => {
     const { user } = loginOf(value);
     if (keep.some((other) => postgresLoginOf(other)?.user === user)) return;
     await asAdmin(async (query) => {
-      // A session can lock its own role in an open transaction. If this fails, disabling must still be tried.
+      // Close sessions first, because one can lock its own role in an open transaction. Disable the role even if this
+      // fails.
       if (isUrgent) await terminateSessions(query, user).catch(() => undefined);
       await disableRole(query, user, destroys);
       if (!isUrgent) return;
       if (user !== owner) return terminateSessions(query, user);
-      // The methods trust, ldap and pam ignore the expiry. Ending a leak matters more than the owner's jobs.
+      // The methods trust, ldap and pam ignore password expiry. If the login still works, set NOLOGIN: stopping a leak
+      // matters more than the jobs that run as the owner.
       if (await test(value).catch(() => false)) await query(`alter role ${quoteName(user)} nologin`);
       await endOwnerSessions(query, user);
       // One of those sessions may have set another password.
@@ -162,7 +194,10 @@ export function createPostgresIssuer(ports: PostgresPorts, { owner = '', logins 
       if (!(await test(value))) throw mayBeInUse(user, owner);
     });
 
-  /** Also copies what has changed since `create`. */
+  /**
+   * Copies the settings that have changed since `create`. Then throws if the new login does not act as the owner, if
+   * the privileges differ, or if a setting cannot be copied. `actsAs` is the `current_user` of the new login.
+   */
   const assertEqual = async (query: Query, step: Copy, actsAs: string): Promise<void> => {
     const ownersRoles = (await readSettings(query, owner)).filter(isRoleSetting);
     await query('begin');
@@ -190,7 +225,7 @@ export function createPostgresIssuer(ports: PostgresPorts, { owner = '', logins 
     async assertUsable(value, before) {
       if (before === undefined) return;
       const login = loginOf(value);
-      // A pooler keeps this connection and its name, so it must not stay marked as the issuer's own.
+      // A pooler reuses this connection with its application name, so it must not stay marked as the issuer's own.
       const text = `select current_user as role, set_config('application_name', '', false)`;
       const target = { application, login, asCaller: true };
       const [row] = await connect(target, (query) => query<{ role: string }>(text)).catch((error: unknown) => {

@@ -1,4 +1,11 @@
-/** Who uses which version: at the primary, at its standbys, and at poolers. */
+/**
+ * Reports which clients use which version of a PostgreSQL login, so that the hub can tell when the old version has been
+ * unused for the quiet window. The role name identifies the version. Each call of `usage`:
+ * 1. Lists the open sessions on the primary and on each standby that answers.
+ * 2. Reads the clients of poolers from their consoles, and reports those instead of the poolers' own connections.
+ * 3. Reads each server's log, for short connections and rejected logins.
+ * 4. Reports whatever it could not observe as gaps.
+ */
 import { postgresLoginOf, type UsageGap } from '@rollcall/core/issuers';
 import { limits } from '@rollcall/core/limits';
 import { listRunning } from '../../adapters/compose-server.ts';
@@ -21,12 +28,17 @@ import { describeFollower, type Survey } from './standbys.ts';
 import type { Topology } from './topology.ts';
 
 export interface PostgresPorts extends IssuerContext {
+  /** Opens a connection to the server that the issuer manages, normally the current primary. */
   readonly connect: Connect;
   /** The application name of the issuer's own logins. */
   readonly application: string;
 }
 
-/** `onLogin` gets the logins and refusals of callers at the primary, and the issuer's own logins there. */
+/**
+ * Returns the issuer's `usage` and `close`. `usage` throws if the primary does not answer, and reports an unreachable
+ * standby or pooler as a gap. `onLogin` is called for callers' accepted and rejected logins on the primary, and for the
+ * issuer's own logins there.
+ */
 export function createPostgresUsage(
   ports: PostgresPorts,
   settings: PostgresSettings,
@@ -39,7 +51,7 @@ export function createPostgresUsage(
   });
   const { logins = [] } = settings;
   const sortSessions = createSessionSorter();
-  /** The times of the last two passes. The log can show a login one pass after its container has exited. */
+  /** The times of the last two calls. A login can appear in the log one call after its container has exited. */
   let passesAtMs: readonly number[] = [];
 
   return {
@@ -60,7 +72,7 @@ export function createPostgresUsage(
         ...found.listed.flatMap(({ server, failure }) => (failure === undefined ? server : [])),
       ];
       const startMs = ports.clock.monotonic();
-      const looks = await Promise.all(
+      const observations = await Promise.all(
         readers
           .filter(({ server }) => answering.includes(server))
           .map(async ({ server, observe }) => ({
@@ -81,9 +93,9 @@ export function createPostgresUsage(
             )),
           })),
       );
-      // At once, so that the pooler still has the same server connections.
+      // Read the poolers immediately, while they still have the server connections that were just listed.
       const { pools, unseen } = await poolers.read(postgresLoginOf(versions.at(-1)?.value ?? '')?.dbname ?? '');
-      // After the look, so that the list has each container that has logged in before it, and still runs.
+      // List the containers after the sessions, so that the list includes every running container that had logged in.
       if (settings.container !== undefined) {
         cursor.containers ??= { passes: [], clients: [] };
         const running = await listRunning();
@@ -93,12 +105,12 @@ export function createPostgresUsage(
         passesAtMs = [...passesAtMs.slice(-1), nowMs];
         nameOf = (address, isOpen) => (isOpen ? undefined : jobOf(address)) ?? serviceOf(address);
       }
-      // No reader may go on after this call has ended, because its uses would be lost.
+      // Wait for all logs even if one fails, because uses that were reported after this call returned would be lost.
       const results = await Promise.allSettled(
-        looks.map(async ({ server, readLog }) => [server, await readLog()] as const),
+        observations.map(async ({ server, readLog }) => [server, await readLog()] as const),
       );
 
-      const sessions = looks.flatMap((observe) => observe.sessions.filter(observe.needsPassword));
+      const sessions = observations.flatMap((observe) => observe.sessions.filter(observe.needsPassword));
       const { open, brief, hasMissed } = sortSessions(sessions, pools, ports.clock.monotonic());
       if (hasMissed) cursor.hasMissed = true;
       for (const session of brief) recordLogin(session, { open: 0 });
@@ -114,13 +126,14 @@ export function createPostgresUsage(
           return result.value;
         }),
       );
-      // A place that was listed after the leaked version was destroyed may still have its sessions.
+      // Look for sessions of roles that belong to no known version. A standby or pooler that was added to the settings
+      // after a leaked version was destroyed may still have them.
       const leftAt = (place: string, all: readonly { readonly user: string }[]): string[] =>
         logins
           .filter((name) => !versionOf.has(name) && all.some(({ user }) => user === name))
           .map((name) => `${place} (as ${name})`);
       const leftovers = [
-        ...looks
+        ...observations
           .filter(({ server }) => server !== found.primary)
           .flatMap((one) => leftAt(`the standby ${one.server.name}`, one.sessions.filter(one.needsPassword))),
         ...leftAt(
@@ -128,7 +141,7 @@ export function createPostgresUsage(
           pools.flatMap(({ clients }) => clients),
         ),
       ];
-      // The markers have aged while the logs were fetched.
+      // A fetched log is complete only up to the issuer's marker login, so the time since then adds to the delay.
       const fetchMs =
         (settings.logQuery ?? settings.logCommand ?? settings.container) === undefined
           ? 0
@@ -143,13 +156,17 @@ export function createPostgresUsage(
 }
 
 interface Sorted {
+  /** The open connections, with the clients of poolers instead of the poolers' server connections. */
   readonly open: readonly LoggedLogin[];
-  /** Uses by the clients of a pooler, which may have left again. */
+  /** Uses by clients of a pooler that may have disconnected since. */
   readonly brief: readonly LoggedLogin[];
   readonly hasMissed: boolean;
 }
 
-/** Replaces the server connections of poolers with their clients. */
+/**
+ * Returns a function that replaces the server connections of poolers with the poolers' clients. It remembers the
+ * previous call, to detect when a use through a pooler may have been missed.
+ */
 function createSessionSorter(): (sessions: readonly Session[], pools: readonly Pools[], nowMs: number) => Sorted {
   let before: readonly (Session & { readonly expiresMs: number })[] = [];
   const nameConnections = createConnectionNamer();
@@ -167,18 +184,19 @@ function createSessionSorter(): (sessions: readonly Session[], pools: readonly P
     const direct = nameConnections(sessions.filter((one) => !timeouts.has(keyOf(one))));
     const open = [...direct.open, ...clients];
     const brief = pooled.filter(({ hasWorked }) => hasWorked);
-    // A connection that was closed before its idle timeout may have served one last client.
+    // A pooled connection that closed before its idle timeout may have served one last client that was not seen.
     const present = new Set(sessions.map(keyOf));
     const inUse = new Set([...open, ...brief].map(({ user }) => user));
     const hasMissed = before.some((one) => !present.has(keyOf(one)) && !inUse.has(one.user) && one.expiresMs > nowMs);
     before = pooled.map((one) => ({ ...one, expiresMs: nowMs - (one.idleMs ?? 0) + (timeouts.get(keyOf(one)) ?? 0) }));
-    // A client that is still there is known by its own address.
+    // A client that is still connected is already reported with its own address.
     const named = new Set(clients.map(({ user, application }) => `${user}\n${application}`));
     const ofLeftClients = brief.filter(({ user, application }) => !named.has(`${user}\n${application}`));
     return { open, brief: [...ofLeftClients, ...direct.switched], hasMissed };
   };
 }
 
+/** Returns what the issuer could not observe, with at most one gap for each code. */
 function findGaps(
   { primary, listed, unlisted }: Survey,
   logs: ReadonlyMap<Server, LogCoverage>,
@@ -201,7 +219,7 @@ function findGaps(
     ]),
     ...gapOf('logins_unlogged', [logs.get(primary)?.cause]),
     ...gapOf('pooler_unseen', poolers),
-    // An attacker also uses a standby that no program uses.
+    // Even if no program uses a standby, an attacker could have sessions there that the issuer cannot see.
     ...gapOf('sessions_unseen', [
       ...leftovers,
       ...unlisted.map(describeFollower),

@@ -1,4 +1,8 @@
-/** Sets a server up for an issuer, with an administrator's login. It needs no psql. */
+/**
+ * Sets up a PostgreSQL server for a new issuer, the agent component that creates and disables database logins. With an
+ * administrator's login, it plans the statements that create the issuer's own role and turn on connection logging, and
+ * derives the issuer's settings from the application's login. It does not need psql.
+ */
 import { dirname } from 'node:path';
 import { unescape as decode } from 'node:querystring';
 import { LOGIN_TEST } from '@rollcall/core/internal/login-test';
@@ -27,6 +31,7 @@ import { logOf, planRoles, type Survey, survey, warnOfMissingRoles } from './sur
 type Request = SetupRequest<PostgresSettings>;
 type AsAdmin = <T>(act: (query: Query) => Promise<T>) => Promise<T>;
 
+/** Where the server runs: directly on this machine (`isLocal`), in a Compose container here (`inside`), or neither. */
 interface Place {
   readonly isLocal: boolean;
   readonly inside: ServerContainer | undefined;
@@ -34,11 +39,20 @@ interface Place {
 
 const SSL_MODES = { off: 'disable', preferred: undefined, required: 'require', verified: 'verify-full' };
 const HBA_RIGHTS = ['SELECT ON pg_hba_file_rules', 'EXECUTE ON FUNCTION pg_hba_file_rules()'];
+/**
+ * Finds pg_hba.conf lines with a secret, such as an LDAP password. If there is one, the issuer may not read the rules.
+ */
 const HBA_SECRETS = `select from pg_hba_file_rules where options::text ~ 'passwd|secret'`;
 const TURN_LOG_ON = ['ALTER SYSTEM SET log_connections = on', 'SELECT pg_reload_conf()'];
-/** An issuer that is already running must not take these logins for a caller. */
+/** The application name of the setup's logins, so that a running issuer does not count them as uses by a caller. */
 const application = LOGIN_TEST;
 
+/**
+ * Logs in as the administrator, and returns the issuer's settings and the statements to run. Nothing changes until the
+ * caller calls the result's `run`. That also returns the lines that must be added to pg_hba.conf and, for a local
+ * server, may offer to add them. Throws `SetupRefusal` if the owner role does not exist or the address belongs to a
+ * pooler.
+ */
 export async function prepare(request: Request, context: IssuerContext): Promise<Preparation> {
   const { settings, ownUser, passwordFile, replaceFile } = request;
   const inside = await findContainer(request);
@@ -56,7 +70,8 @@ export async function prepare(request: Request, context: IssuerContext): Promise
 
   const setsPassword = user === ownUser || !exists(user);
   const sharesHba = found.isSuperuser && (await asAdmin((query) => query(HBA_SECRETS))).length === 0;
-  // Only a superuser can change one, and root on this host has that power over a container anyway.
+  // Only a superuser can change a superuser's role, so make the issuer one if the owner is. This is limited to a
+  // container, over which root on this host has that power anyway.
   const isSuperuser = (name: string): boolean => found.roles.some((role) => role.name === name && role.isSuperuser);
   const isRaised = inside !== undefined && found.isSuperuser && isSuperuser(owner) && !isSuperuser(user);
   const statementsWith = (hash: string): string[] => [
@@ -97,6 +112,7 @@ export async function prepare(request: Request, context: IssuerContext): Promise
   };
 }
 
+/** Returns the URL for the issuer's own role, with the application's address, database and TLS settings. */
 function urlFor({ credential, ownUser }: Request, inside: ServerContainer | undefined): string {
   const { address, dbname, user, tls, caFile, parameters } = readApplication(credential, 'postgres', inside?.defaults);
   const sslmode = new URLSearchParams(parameters).get('sslmode') ?? SSL_MODES[tls];
@@ -106,7 +122,10 @@ function urlFor({ credential, ownUser }: Request, inside: ServerContainer | unde
   });
 }
 
-/** An owner that logs in itself needs two more logins, because a leak of the second one must not lead back to the owner. */
+/**
+ * Chooses the owner role (the role that `user` acts as) and the login roles. If `user` is the owner itself, two more
+ * logins are added instead of one, so that a leak of the second login does not force programs back to the owner.
+ */
 function chooseRoles({ roles }: Survey, user: string): { owner: string; logins: string[] } {
   const owner = roles.find(({ name }) => name === user)?.actsAs ?? user;
   const free = freeLogins(
@@ -117,6 +136,10 @@ function chooseRoles({ roles }: Survey, user: string): { owner: string; logins: 
   return { owner, logins: [user, ...free.slice(0, owner === user ? 2 : 1)] };
 }
 
+/**
+ * Verifies the administrator's login (`postgres` by default), and returns a function that opens such sessions. Without
+ * a password, it connects through the Unix socket.
+ */
 function logIn(admin: Administrator, postgres: string, place: Place, context: IssuerContext): Promise<AsAdmin> {
   const { user = place.inside?.admin ?? 'postgres' } = admin;
   return admin.logIn(user, async (password) => {
@@ -130,7 +153,7 @@ function logIn(admin: Administrator, postgres: string, place: Place, context: Is
           throw new SetupRefusal(
             `the address belongs to a connection pooler, not to the server itself; ${WRITE_ENTRY}`,
           );
-        // The application can create functions in other schemas of its database.
+        // Restrict `search_path`, because the application can create functions in other schemas of its database.
         await query('set search_path = pg_catalog');
         return act(query);
       });
@@ -138,6 +161,7 @@ function logIn(admin: Administrator, postgres: string, place: Place, context: Is
   });
 }
 
+/** Returns the endpoint for the server's Unix socket, on this machine or in its container. Throws if there is none. */
 function socketOf(
   postgres: string,
   peer: string,
@@ -160,7 +184,7 @@ function socketOf(
   return { ...at(dirname(socket)), peer };
 }
 
-/** A role without LOGIN has the same code. */
+/** Returns whether pg_hba.conf rejected a login. A role without LOGIN causes the same code, but in another routine. */
 function isHbaRefusal(error: unknown): boolean {
   const { code, routine } = error as { code?: string; routine?: string };
   return code === '28000' && routine !== 'InitializeSessionUserId';

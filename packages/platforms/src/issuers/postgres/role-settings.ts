@@ -1,15 +1,20 @@
-/** Settings, the connection limit and REPLICATION apply at login. They do not come from the owner role, so the issuer copies them. */
+/**
+ * Copies per-role settings from one PostgreSQL login role to the next in a rotation. The login roles get their
+ * privileges from a shared "owner" role. But settings made with ALTER ROLE SET, the connection limit and REPLICATION
+ * apply at login and are not inherited, so the issuer must copy them.
+ */
 import { findRole } from './roles.ts';
 import { isDenied, type Query, quoteName, quoteText } from './sql.ts';
 
 export interface Setting {
-  /** Empty for all databases. */
+  /** The database that the setting applies to, or `''` for all databases. */
   readonly database: string;
   readonly name: string;
-  /** As SQL. It can be a secret, so no message shows it. */
+  /** The value as SQL text. It can be a secret, so it never appears in a message. */
   readonly value: string;
 }
 
+/** The login roles to copy from and to, and the owner role that both act as. */
 export interface Copy {
   readonly from: string;
   readonly to: string;
@@ -18,9 +23,9 @@ export interface Copy {
 
 interface Change {
   readonly name: string;
-  /** The rest of ALTER ROLE. */
+  /** The text that follows `ALTER ROLE name`. */
   readonly clause: string;
-  /** The statement that lets the issuer make this change. */
+  /** The statement that a superuser can run to allow the issuer to make this change. */
   readonly grant?: string;
 }
 
@@ -30,15 +35,20 @@ const SETTINGS = `
     unnest(setconfig) as entry
   where rolname = $1 order by 1, 2`;
 
-/** The server quotes each argument of these settings, so one string would become one item. No catalog lists them. */
+/**
+ * The settings whose values are lists, which must be split into items. The server quotes each argument of these
+ * settings, so a single string would become a single item. No catalog identifies them.
+ */
 const NAME_LISTS = ['search_path', 'temp_tablespaces'];
 const FILE_LISTS = ['local_preload_libraries', 'session_preload_libraries'];
 const ITEM = /"((?:[^"]|"")*)"|[^,\s][^,]*/g;
 
+/** Returns the settings made for a role with ALTER ROLE SET, in all databases. */
 export async function readSettings(query: Query, role: string): Promise<Setting[]> {
   return (await query<Setting>(SETTINGS, [role])).map((row) => ({ ...row, value: toSql(row.name, row.value) }));
 }
 
+/** Converts a stored value into the SQL text that sets it again. */
 function toSql(name: string, stored: string): string {
   if (![...NAME_LISTS, ...FILE_LISTS].includes(name)) return quoteText(stored);
   const fold = (item: string): string =>
@@ -50,14 +60,19 @@ function toSql(name: string, stored: string): string {
 const isSameKey = (one: Setting, other: Setting): boolean =>
   one.database === other.database && one.name.toLowerCase() === other.name.toLowerCase();
 
+/** Returns whether this is the setting `role`, which makes a login act as another role. */
 export const isRoleSetting = ({ name }: Setting): boolean => name === 'role';
 
-/** The settings that `others` lack, or have with another value. */
+/** Returns the `settings` that are missing from `others`, or that have a different value there. */
 export function missingFrom(others: readonly Setting[], settings: readonly Setting[]): Setting[] {
   return settings.filter((one) => !others.some((other) => isSameKey(one, other) && one.value === other.value));
 }
 
-/** Needs a transaction. Copies all that it can, and returns the first obstacle with its remedy. Never changes the owner. */
+/**
+ * Makes the settings of `copy.to` match those of `copy.from`. Must run inside a transaction. It continues after a
+ * setting that cannot be copied, and returns the first such problem with its remedy, or `undefined` if there was none.
+ * Does nothing if `copy.to` is the owner.
+ */
 export async function copySettings(query: Query, copy: Copy): Promise<string | undefined> {
   if (copy.to === copy.owner) return undefined;
   let obstacle: string | undefined;
@@ -90,7 +105,7 @@ async function listChanges(query: Query, copy: Copy): Promise<Change[]> {
     ...missingFrom(present, wanted).map((one) => change(one, one.value)),
   ];
   if (source === undefined) return changes;
-  // A limit of 0 locks out a leaked login, and must not lock out its successor.
+  // Do not copy a limit of 0: an operator sets it to lock out a leaked login, and its successor must still work.
   if (source.connectionLimit !== 0 && source.connectionLimit !== target?.connectionLimit)
     changes.push({ name: 'CONNECTION LIMIT', clause: `connection limit ${source.connectionLimit}` });
   if (source.hasReplication !== target?.hasReplication) {
@@ -100,7 +115,10 @@ async function listChanges(query: Query, copy: Copy): Promise<Change[]> {
   return changes;
 }
 
-/** A login acts as the owner does. Otherwise new tables would belong to that login, and the others could not read them. */
+/**
+ * Returns the settings of `from`, with a `role` setting that makes the login act as the owner, or as the role that the
+ * owner acts as. Otherwise, new tables would belong to that one login, and the other logins could not read them.
+ */
 async function wantedSettings(query: Query, from: string, owner: string): Promise<Setting[]> {
   const roles = (await readSettings(query, owner)).filter((one) => isRoleSetting(one) && one.value !== `'none'`);
   if (!roles.some(({ database }) => database === ''))

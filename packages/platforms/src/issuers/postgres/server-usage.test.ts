@@ -34,7 +34,7 @@ async function countUses(lines: readonly string[], container?: string): Promise<
 }
 
 describe('a login without a password', () => {
-  it('is no use if pg_isready makes it on the server itself', async () => {
+  it('does not count as a use if pg_isready makes it on the server itself', async () => {
     expect(await countUses(logIn('[local]', 'app', 'pg_isready'))).toBe(0);
     expect(await countUses([...logIn('127.0.0.1', 'app_a', 'pg_isready'), NO_LOGIN])).toBe(0);
     expect(await countUses([...logIn('127.0.0.1', 'app_a', 'psql'), NO_LOGIN])).toBe(2);
@@ -42,7 +42,7 @@ describe('a login without a password', () => {
     expect(await countUses(logIn('192.0.2.7', 'app', 'pg_isready'))).toBe(1);
   });
 
-  it('is no use if the owner makes it inside the server’s container', async () => {
+  it('does not count as a use if the owner makes it inside the server’s container', async () => {
     const unit = 'compose:shop/db';
     expect(await countUses(logIn('[local]', 'app', 'pg_dump'), unit)).toBe(0);
     expect(await countUses(logIn('[local]', 'app', 'pg_dump'))).toBe(1);

@@ -1,4 +1,9 @@
-/** Who logs in at one server. The log has short connections, and `pg_stat_activity` has those that stay open. */
+/**
+ * Observes the logins on one PostgreSQL server, for `postgres-usage.ts`. `pg_stat_activity` shows the connections that
+ * stay open, and the server's log shows the short ones. The query for the sessions also serves as a "marker": it logs
+ * in with a unique application name, and finding that login in the log proves that the log is complete up to that
+ * moment. Logins that do not depend on the secret, such as health checks and the issuer's own, are filtered out.
+ */
 import { encodeHex } from '@rollcall/core/bytes';
 import type { IssuerContext } from '../../issuer-provider.ts';
 import type { LoggedLogin } from './connection-log.ts';
@@ -8,20 +13,21 @@ import type { PostgresSettings } from './settings.ts';
 
 export interface Session extends LoggedLogin {
   readonly pid: number;
-  /** `null` without `pg_read_all_stats`. */
+  /** The time since the session's state last changed, or `null` if the issuer lacks `pg_read_all_stats`. */
   readonly idleMs: number | null;
-  /** The session has run a statement since the last look, or the issuer cannot tell. */
+  /** Whether the session has run a statement since the previous observation. Also true if the issuer cannot tell. */
   readonly hasWorked: boolean;
 }
 
 export interface ServerObservation {
   readonly sessions: readonly Session[];
-  /** Passes on the logins and refusals of callers, up to this look at most. */
+  /** Reads the log, at most up to this observation, and passes callers' accepted and rejected logins to `onLogin`. */
   readLog(): Promise<LogCoverage>;
-  /** Known once the log is read. */
+  /** Returns `false` for a session of the owner role that logged in without a password. Call it after `readLog`. */
   needsPassword(session: Session): boolean;
 }
 
+/** Lists the open sessions of `users`. `onOwnLogin` receives the issuer's own logins from the log. */
 export type ObserveServer = (
   users: readonly string[],
   cursor: PostgresCursor,
@@ -35,7 +41,10 @@ const SELF = `
   select ${ADDRESS} as address, floor(extract(epoch from now()) * 1000)::float8 as "atMs"
   from pg_stat_activity where pid = pg_backend_pid()`;
 
-/** Background workers have no client, and no password. A health check can be caught before it ends. */
+/**
+ * Selects client sessions. It omits background workers, which use no password, and `pg_isready` health checks that
+ * happen to be connected for a moment.
+ */
 const SESSIONS = `
   select pid, usename as user, coalesce(application_name, '') as application, ${ADDRESS} as address,
     extract(epoch from now() - state_change)::float8 * 1000 as "idleMs",
@@ -47,6 +56,7 @@ const WITHOUT_PASSWORD: ReadonlySet<string | undefined> = new Set(['trust', 'pee
 const LOCAL: ReadonlySet<string> = new Set(['[local]', '127.0.0.1', '::1']);
 const REMEMBERED_CHECKS = 16;
 
+/** Returns the function that observes `server`. It keeps state between calls, so create one for each server. */
 export function createServerUsage(
   { clock, random, application }: IssuerContext & { readonly application: string },
   server: Server,
@@ -55,13 +65,20 @@ export function createServerUsage(
 ): ObserveServer {
   const { ownRefusals } = server;
   let ownAddress: string | undefined;
+  /** Whether the log has shown an authentication method for any login so far. */
   let logsMethods = false;
-  /** The owner keeps LOGIN, so these sessions work whatever happens to its password. */
+  /**
+   * The process ids of sessions that logged in without a password as the owner, the role that all logins act as. A
+   * disabled owner keeps LOGIN, so such clients work whatever happens to its password.
+   */
   let passwordless = new Set<number | undefined>();
 
-  /** The processes of health checks. For a role with NOLOGIN, a refusal follows. */
+  /**
+   * The process ids of recent health checks. If the role has NOLOGIN, a rejection follows, which must be ignored too.
+   */
   const checks = new Set<number | undefined>();
 
+  /** Returns whether a logged login or rejection comes from a program that uses the secret. Updates the state above. */
   const isOfCaller = (login: LoggedLogin): boolean => {
     if (login.refusal !== undefined) {
       if (checks.delete(login.pid) && login.refusal === 'nologin') return false;
@@ -76,7 +93,8 @@ export function createServerUsage(
       if (checks.add(login.pid).size > REMEMBERED_CHECKS) checks.delete(checks.values().next().value);
       return false;
     }
-    // Before version 17, `trust` shows only as a missing line. That is too little to overlook any other program.
+    // Before version 17, a `trust` login shows only as a missing line for the method. That evidence is weak, so it is
+    // accepted only for pg_cron and for local logins inside the server's container.
     const isTrusted = login.application === 'pg_cron' || (container !== undefined && LOCAL.has(login.address));
     const method = login.method ?? (logsMethods && isTrusted ? 'trust' : undefined);
     if (login.user === owner && WITHOUT_PASSWORD.has(method)) passwordless.add(login.pid);
@@ -115,7 +133,10 @@ export function createServerUsage(
   };
 }
 
-/** `pg_isready` never sends a password, and succeeds with any user. A server that asks for no password logs it as a login. */
+/**
+ * Returns whether a login is a local `pg_isready`, which never sends a password and succeeds with any user. A server
+ * that does not ask for a password logs it as a login.
+ */
 function isHealthCheck({ application, address, method = 'trust' }: LoggedLogin): boolean {
   return application === 'pg_isready' && LOCAL.has(address) && WITHOUT_PASSWORD.has(method);
 }

@@ -1,17 +1,25 @@
-/** Finds the servers that have the primary's roles. Logical subscribers have their own, and WAL archivers have none. */
+/**
+ * Finds the physical standbys of a PostgreSQL primary, which share its roles and therefore matter to a rotation.
+ * Logical subscribers have their own roles and WAL archivers have none, so both are left out. A standby is "listed" if
+ * it is in the issuer's `replicas` setting, so that the issuer can connect to it. An "unlisted" standby is known only
+ * from the replication views of its upstream server. Rotations do not wait for standbys in `ignore_replicas`.
+ */
 import { describeError } from '../../error-text.ts';
 import type { Leniency } from '../../issuer.ts';
 import type { Server, Servers } from './servers.ts';
 import type { Query } from './sql.ts';
 
-/** A standby, as the server that feeds it sees it. */
+/** A standby, as seen from the server that it replicates from. */
 export interface Follower {
   readonly name: string;
   readonly address: string | null;
   readonly slot: string | null;
-  /** `hidden`: the issuer lacks `pg_read_all_stats`. `away`: only its slot is left. */
+  /**
+   * `hidden` means that it is connected, but the issuer lacks `pg_read_all_stats` to see its progress. `away` means
+   * that it is disconnected, and only its replication slot remains.
+   */
   readonly state: 'connected' | 'hidden' | 'away';
-  /** A position in the WAL, in decimal. */
+  /** The WAL position up to which the standby has replayed, as a decimal number. */
   readonly replayed: string | null;
   readonly lagSeconds: number | null;
 }
@@ -20,9 +28,9 @@ export interface Follower {
 export interface Listed {
   readonly server: Server;
   readonly isIgnored: boolean;
-  /** The server was promoted, or belongs to another cluster. */
+  /** Whether the server is not in recovery, because it was promoted or belongs to another cluster. */
   readonly isWritable: boolean;
-  /** Why it did not answer. */
+  /** Why the server did not answer, or `undefined` if it did. */
   readonly failure: string | undefined;
 }
 
@@ -32,16 +40,20 @@ export interface Survey {
   readonly unlisted: readonly (Follower & { readonly isIgnored: boolean })[];
 }
 
+/** What one server reports about its own replication. */
 interface View {
-  /** The same for two addresses of one server. */
+  /** The server's start time, which reveals when two addresses lead to the same server. */
   readonly id: string;
   readonly isStandby: boolean;
   readonly followers: readonly Follower[];
-  /** How its feeder knows it, while it streams. */
+  /** The name and slot under which its upstream server knows this standby. Present only while it is streaming. */
   readonly self: Pick<Follower, 'name' | 'slot'> | undefined;
 }
 
-/** A logical sender has a database. An archiver reports what it has written, but replays nothing. */
+/**
+ * Selects connected standbys and inactive physical slots. It excludes logical senders, which have a database, and
+ * archivers, which report a write position but replay nothing.
+ */
 const FOLLOWERS = `
   select r.application_name as name, host(r.client_addr) as address, s.slot_name::text as slot,
     case when r.state is null then 'hidden' else 'connected' end as state,
@@ -61,12 +73,16 @@ const STATE = 'select pg_postmaster_start_time()::text as id, pg_is_in_recovery(
 
 async function readView(query: Query): Promise<View> {
   const [{ id, isStandby } = { id: '', isStandby: false }] = await query<Pick<View, 'id' | 'isStandby'>>(STATE);
-  // A server that replicates through its storage may lack this view.
+  // A server that replicates through shared storage may not support `pg_stat_wal_receiver`.
   const [self] = isStandby ? await query<View['self']>(SELF).catch(() => []) : [];
   return { id, isStandby, self, followers: await query<Follower>(FOLLOWERS) };
 }
 
-/** Rejects only if the primary does not answer. */
+/**
+ * Queries all configured servers, and returns the current primary with its listed and unlisted standbys. `ignored` is
+ * the setting `ignore_replicas`. With `isLenient`, disconnected standbys count as ignored. Throws only if no primary
+ * answers.
+ */
 export async function surveyStandbys(
   servers: Servers,
   application: string,
@@ -103,7 +119,8 @@ export async function surveyStandbys(
       ({ name, slot, state }) =>
         name === self?.name && (state === 'hidden' || (state === 'connected' && slot === self.slot)),
     );
-    // Standbys often have the same name. In doubt, the one that is furthest behind remains to be waited for.
+    // Remove this listed standby from `unlisted`. Standbys often share a name, so prefer a matching address, and then
+    // the one that is furthest ahead. The rotation then still waits for the one that is furthest behind.
     const same = alike.toSorted(
       (a, b) =>
         Number(b.address === server.host) - Number(a.address === server.host) ||
@@ -116,12 +133,16 @@ export async function surveyStandbys(
   return { primary, listed, unlisted };
 }
 
+/** Describes a standby for a message, such as `the standby NAME at ADDRESS`. */
 export function describeFollower({ name, address, state }: Follower): string {
   if (state === 'away') return `the disconnected standby of the slot ${name}`;
   return `the standby ${name}${address === null ? '' : ` at ${address}`}`;
 }
 
-/** The default name would also cover other standbys. */
+/**
+ * Returns advice on adding the standby to `ignore_replicas`. It suggests the slot if there is one, and avoids the
+ * default name `walreceiver`, which would also match other standbys.
+ */
 export function wayPast({ name, address, slot }: Follower): string {
   return `if no program uses it, add ${slot ?? (name === 'walreceiver' ? (address ?? name) : name)} to the issuer's ignore_replicas`;
 }

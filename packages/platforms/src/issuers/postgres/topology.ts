@@ -1,4 +1,9 @@
-/** Extends the steps at the primary to its standbys and poolers. A login always ends at the primary first. */
+/**
+ * Extends the PostgreSQL issuer's rotation steps, which act on the primary, to standbys and connection poolers. Before
+ * programs switch to a new login, it waits until the standbys have received that login. When a login is disabled, it
+ * disables it on the primary first, and then verifies that standbys and poolers reject it too. If the disabling is
+ * urgent, as after a leak, it also closes the login's sessions there.
+ */
 import { type PostgresLogin, postgresLoginOf } from '@rollcall/core/issuers';
 import type { Clock } from '@rollcall/core/ports';
 import { describeError } from '../../error-text.ts';
@@ -21,32 +26,45 @@ interface Ports {
   readonly application: string;
   readonly clock: Clock;
   readonly signal: AbortSignal;
+  /** Returns the issuer's steps for one particular server. */
   readonly stepsAt: (server: Server) => Steps;
 }
 
-/** While hosts wait, the leaked login works. */
+/** How long to wait for standbys after a leak. It is short because the leaked login keeps working in the meantime. */
 const LEAK_WAIT_MS = 10_000;
-/** Enough for a healthy standby, which then costs no further pass. */
+/** The pause before standbys are checked again. A healthy standby catches up in this time, which saves a retry. */
 const SETTLE_MS = 250;
 const NOTABLE_LAG_SECONDS = 30;
 
 const POSITION = `select (pg_current_wal_flush_lsn() - '0/0')::text as position`;
 const END_POOLED = 'select pg_terminate_backend(pid) from pg_stat_activity where usename = $1 and pid = any($2)';
 
+/**
+ * Returns `steps` with `assertUsable`, `disable`, `destroy` and `warn` extended. `assertUsable` throws `NotYet` while a
+ * standby lacks the new login, but after a leak only for 10 seconds. `disable` throws `NotYet` while a listed standby
+ * still accepts the old login, and an ordinary error if a pooler does.
+ */
 export function followTopology(steps: Steps, { servers, poolers, survey }: Topology, ports: Ports): Steps {
   const { application, clock, stepsAt } = ports;
   const { changes } = steps;
   const enders = new Map(servers.all.map((server) => [server, createSessionEnder(ports)]));
+  /** The new value that standbys must receive, with the WAL position that they must reach. */
   let awaited:
     | { readonly value: string; readonly primary: Server; readonly sinceMs: number; position?: bigint }
     | undefined;
 
-  /** A primary that has failed must not stop the rotations at its successor. */
+  /**
+   * Returns whether a rotation waits for this listed server. It does not wait for the originally configured primary if
+   * that is down, so that rotations continue after a failover.
+   */
   const isAwaited = ({ server, isIgnored, failure }: Listed): boolean =>
     !isIgnored && (failure === undefined || server !== servers.all[0]);
 
-  /** Why this standby does not give the wanted answer. */
-  const ask = async (
+  /**
+   * Tests the login on a listed server. Returns `undefined` if the result is `wanted`, and otherwise the reason to
+   * wait.
+   */
+  const testAtStandby = async (
     { server, failure, isWritable }: Listed,
     value: string,
     wanted: boolean,
@@ -62,28 +80,30 @@ export function followTopology(steps: Steps, { servers, poolers, survey }: Topol
     return `the ${isWritable ? 'second primary' : 'standby'} ${server.name} ${state}; if no program uses it, add it to the issuer's ignore_replicas`;
   };
 
+  /** Describes a standby that does not have the new login yet, or returns `undefined` if there is none to wait for. */
   const findLagging = async (value: string, leniency?: Leniency): Promise<string | undefined> => {
     const { primary, listed, unlisted } = await survey(leniency);
     if (awaited?.value !== value || awaited.primary !== primary)
       awaited = { value, primary, sinceMs: clock.monotonic() };
     for (const one of unlisted.filter(({ isIgnored, state }) => !isIgnored && state !== 'hidden')) {
-      // Read once, because a standby of a busy primary never reaches the latest position.
+      // Read the position only once, because a standby of a busy primary never reaches the latest position.
       awaited.position ??= BigInt(
         (await primary.connect({ application }, (query) => query<{ position: string }>(POSITION)))[0]?.position ?? 0,
       );
       if (BigInt(one.replayed ?? 0) < awaited.position)
         return `${describeFollower(one)} has not received the new login yet; ${wayPast(one)}`;
     }
-    return (await Promise.all(listed.filter(isAwaited).map((one) => ask(one, value, true)))).find(Boolean);
+    return (await Promise.all(listed.filter(isAwaited).map((one) => testAtStandby(one, value, true)))).find(Boolean);
   };
 
+  /** Verifies that listed standbys reject the login, and closes its sessions if urgent. Returns a reason to wait. */
   const endAtStandbys = async (value: string, { user }: PostgresLogin, ending: Ending): Promise<string | undefined> => {
     const endAt = async (one: Listed): Promise<string | undefined> => {
       const { server, failure, isWritable } = one;
       const endsSessions = ending.isUrgent && failure === undefined;
       if (endsSessions && isWritable) await stepsAt(server).changes?.disable(value, ending);
-      // The test is first, so that no session can start after the last ones were ended.
-      const reason = isAwaited(one) ? await ask(one, value, false) : undefined;
+      // Test first: once the standby rejects the login, no new session can start after the existing ones are closed.
+      const reason = isAwaited(one) ? await testAtStandby(one, value, false) : undefined;
       const end = (reason === undefined && enders.get(server)) || terminateSessions;
       if (endsSessions) await server.connect({ application }, (query) => end(query, user));
       return reason;
@@ -97,6 +117,10 @@ export function followTopology(steps: Steps, { servers, poolers, survey }: Topol
     return (await Promise.all(reasons)).find(Boolean);
   };
 
+  /**
+   * If urgent, disconnects the login's clients from each PgBouncer, and returns the first failure. Otherwise, closes
+   * the login's server connections for each pooler where it has no clients left.
+   */
   const endAtPoolers = async (login: PostgresLogin, { isUrgent }: Ending): Promise<string | undefined> => {
     if (isUrgent) {
       const failures = poolers.consoles.map((one) =>
@@ -107,7 +131,7 @@ export function followTopology(steps: Steps, { servers, poolers, survey }: Topol
       );
       return (await Promise.all(failures)).find(Boolean);
     }
-    // A pooler can let new clients in for as long as it has a server connection of their login.
+    // A pooler can keep accepting new clients of a login for as long as it has a server connection for that login.
     const pids = (await poolers.read(login.dbname)).pools
       .filter(({ clients }) => clients.every(({ user }) => user !== login.user))
       .flatMap(({ backends }) => backends.flatMap(({ user, remote_pid: pid }) => (user === login.user ? pid : [])));
@@ -122,7 +146,7 @@ export function followTopology(steps: Steps, { servers, poolers, survey }: Topol
     const [reason, failure] = await Promise.all([endAtStandbys(value, login, ending), endAtPoolers(login, ending)]);
     if (failure !== undefined) throw new Error(failure);
     if (reason !== undefined) throw new NotYet(reason);
-    // A pooler can have its own copy of the password, and need none at the server.
+    // A pooler can check its own copy of the password, and connect to the server without one.
     const address = await poolers.findAccepting(login);
     if (address !== undefined)
       throw new Error(
@@ -144,7 +168,8 @@ export function followTopology(steps: Steps, { servers, poolers, survey }: Topol
         },
         async destroy(value, ending) {
           await changes.destroy(value, ending);
-          // This makes room for the successor of a leaked version, so nothing else may hold it up.
+          // An urgent destroy frees the role for the successor of a leaked version, so a failure elsewhere must not
+          // block it.
           if (ending.isUrgent) await endElsewhere(value, ending).catch(() => undefined);
         },
       },
