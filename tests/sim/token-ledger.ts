@@ -295,7 +295,10 @@ export class TokenLedger {
     this.#asked.set(`${secret} ${participant} ${what} ${isAccepted}`, nowMs);
   }
 
-  /** Whether a probe had this result since the host's current assignment or, for the hub, since the rotation started. */
+  /**
+   * Whether a probe of `participant` had this result since the host's current assignment was stored. For the hub, which
+   * has no assignment, the period begins at the start of the rotation.
+   */
   wasAnswered(
     snapshot: StoreSnapshot,
     { id, secret }: RotationRow,

@@ -1,4 +1,8 @@
-/** Faults of processes, power, links, disks, clocks and the database. A fault can occur at any await. */
+/**
+ * The simulator's general faults, which affect processes, power, network links, disks, clocks and the database.
+ * Scenarios call `injectFault` between two steps of the scheduler, so a fault can occur at any await of the product.
+ * `supervise` restarts crashed processes, and `heal` stops the faults before the run checks that the hosts converge.
+ */
 
 import type { AgentMachine } from '../machines/agent-machine.ts';
 import { Disk, type DiskOperation } from '../machines/disk.ts';
@@ -11,6 +15,7 @@ import { repair } from './tamper.ts';
 
 interface Fault {
   readonly name: string;
+  /** The fault's probability, relative to the other faults. */
   readonly weight: number;
   readonly injectFault: (world: World) => void;
 }
@@ -20,7 +25,7 @@ const DAY_MS = 86_400_000;
 /** A full disk often goes unnoticed for a long time. */
 const LONGEST_FULL_MS = 1_800_000;
 
-/** Injects the fault `wanted`, or else a random one. */
+/** Injects the fault named `wanted`, or a random fault if none is named. Never injects a fault listed in `skipped`. */
 export function injectFault(world: World, skipped: readonly string[] = [], wanted?: string): void {
   const fault = world.dice.weigh(faults, ({ name, weight }) =>
     skipped.includes(name) || !isWanted(name, wanted) ? 0 : weight,
@@ -31,7 +36,10 @@ export function injectFault(world: World, skipped: readonly string[] = [], wante
   fault.injectFault(world);
 }
 
-/** Ends all faults, starts the real hosts, and stops their copies. */
+/**
+ * Stops the faults: repairs the database, disks, links and forged rows, and removes the offset of a hub clock that is
+ * far ahead. Then starts the hub and each host's own machine, and kills all other machines, such as copies.
+ */
 export function heal(world: World): void {
   world.faultsStopped = true;
   world.broken.store = undefined;
@@ -51,7 +59,7 @@ export function heal(world: World): void {
   }
 }
 
-/** Restarts processes that have exited, like systemd. */
+/** Restarts the agents and replicas that have exited, as systemd would, except those that a fault keeps down. */
 export function supervise(world: World): void {
   for (const machine of world.agents.values()) {
     if (!machine.isUp && !machine.isGone && machine.name === machine.host) machine.start();
@@ -59,6 +67,9 @@ export function supervise(world: World): void {
   for (const replica of world.replicas) if (!replica.isHeldDown || world.faultsStopped) replica.start();
 }
 
+/**
+ * The ways in which a disk can fail: the probability for each operation, optionally limited to one kind of operation.
+ */
 const troubles: readonly { readonly chance: number; readonly only?: DiskOperation }[] = [
   { chance: 0.1 },
   { chance: 0.5 },
@@ -69,7 +80,9 @@ const troubles: readonly { readonly chance: number; readonly only?: DiskOperatio
 
 const anyMachine = (world: World): AgentMachine => world.dice.pick([...world.agents.values()]);
 
-/** Calls `begin` now and `end` later, unless `heal` has run by then. */
+/**
+ * Calls `begin` now, and `end` after a random time between one second and `longestMs`, unless `heal` has run by then.
+ */
 function forAWhile(world: World, longestMs: number, begin: () => void, end: () => void): void {
   begin();
   world.scheduler.after(world.dice.between(1_000, longestMs), 'a fault ends', () => {
@@ -145,7 +158,7 @@ const faults: readonly Fault[] = [
         () => fullDisks.add(machine.name),
         () => fullDisks.delete(machine.name),
       );
-      // A restart is the first thing that people try.
+      // Sometimes restart the agent while its disk is full, because that is the first thing that operators try.
       if (world.dice.chance(0.3)) machine.crash();
     },
   },
@@ -190,9 +203,10 @@ const faults: readonly Fault[] = [
     weight: 1,
     injectFault: (world) => {
       const machine = anyMachine(world);
-      // Both slots are small and written in turn, so one bad block of the file system's own tables can take both.
+      // The agent writes its state alternately to two small files ("slots"). One bad block in the file system's
+      // metadata can make both unreadable.
       const slots = world.dice.pick([['state-a'], ['state-b'], ['state-a', 'state-b']]);
-      // Only a start reads the state.
+      // Kill the agent, because it reads its state only when it starts.
       machine.crash();
       forAWhile(
         world,

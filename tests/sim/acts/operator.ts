@@ -1,4 +1,10 @@
-/** Operators run plausible commands, and sometimes wrong or concurrent ones. The hub may refuse any of them. */
+/**
+ * The simulated operator who manages hosts, pins (the hub's records of the hosts' public keys) and rotations of the
+ * master key. The commands call the hub's functions directly. Most are plausible in the current state, but some are
+ * wrong or concurrent, and the hub may refuse any of them.
+ *
+ * The file also exports helpers such as `perform` for the other simulated operators.
+ */
 
 import { isRollcallError } from '@rollcall/core/errors';
 import { SecretBytes } from '@rollcall/core/keys';
@@ -35,6 +41,7 @@ import type { World } from '../world.ts';
 import { stealToken } from './attacker.ts';
 import { joinWithDowngrade, recoveryActs } from './recovery.ts';
 
+/** The identity under which simulated commands run. */
 export const operator: Actor = { id: 'ada', kind: 'operator', authMethod: 'unix-socket', verified: false };
 
 /** The only command that can move the hub's time backward. */
@@ -45,6 +52,7 @@ export const ACCEPT_RESTORE = 'hub accept-restore';
 
 const MOST_HOSTS = 5;
 
+/** One command that a simulated operator can run. */
 export interface Act {
   readonly name: string;
   /** The relative probability in the current state. */
@@ -52,7 +60,10 @@ export interface Act {
   readonly perform: (world: World, hub: Hub) => Promise<unknown>;
 }
 
-/** Runs one command, sometimes twice concurrently. With `wanted`, runs that command if it is plausible now. */
+/**
+ * Starts one random command, and sometimes two concurrent copies of it. With `wanted`, starts that command if its
+ * weight is currently above zero, and otherwise does nothing.
+ */
 export function actAsOperator(world: World, wanted?: string): void {
   const act = pickAct(world, acts, wanted);
   if (act === undefined) return;
@@ -61,10 +72,17 @@ export function actAsOperator(world: World, wanted?: string): void {
   for (let time = 0; time < times; time += 1) perform(world, act);
 }
 
+/**
+ * Picks a random command by weight, or the command named `wanted`. Returns `undefined` if every candidate has weight 0.
+ */
 export function pickAct(world: World, all: readonly Act[], wanted?: string): Act | undefined {
   return world.dice.weigh(all, ({ name, weight }) => if_(isWanted(name, wanted), weight(world)));
 }
 
+/**
+ * Starts the command as a new task on a random replica, and does nothing if that replica is down. The command's success
+ * or refusal is counted as an event, and database errors are ignored. Any other error fails the run.
+ */
 export function perform(world: World, { name, perform: act }: Act): void {
   const replica = world.select();
   replica.act(`operator: ${name}`, async (hub) => {
@@ -83,31 +101,36 @@ export function perform(world: World, { name, perform: act }: Act): void {
   });
 }
 
+/** The error codes with which the simulated database fails during an outage. */
 export const storeErrors = ['SQLITE_IOERR', 'SQLITE_FULL', 'SQLITE_BUSY'] as const;
 const STORE_ERRORS: ReadonlySet<string> = new Set(storeErrors);
 
-/** Database errors reach the operator unwrapped. */
+/** Whether the error comes from the database. The hub's functions do not wrap such errors in a `RollcallError`. */
 function isStoreError(error: unknown): boolean {
   const code = String((error as { readonly code?: unknown }).code);
   return STORE_ERRORS.has(code) || code.startsWith('POSTGRES_');
 }
 
+/** Returns the ids of the hosts whose status is one of `states`. */
 export const hostsIn = (world: World, ...states: readonly HostRow['status'][]) =>
   [...world.snapshot.hosts.values()].filter(({ status }) => states.includes(status)).map(({ id }) => id);
 
 const banned = ({ snapshot }: World) =>
   [...snapshot.hosts.values()].filter(({ banned: isBanned }) => isBanned === 1).map(({ id }) => id);
 
+/** Returns the ids of all hosts that have not been removed. */
 export const registered = (world: World) => hostsIn(world, 'invited', 'active', 'suspended', 'evicted');
 
+/** Returns the unfinished rotation of the master key, if there is one. */
 const running = ({ snapshot }: World): RotationRow | undefined =>
   snapshot.rotations.find(({ phase }) => phase !== 'done' && phase !== 'rolled_back');
 
+/** Returns `weight` if the condition is true, and otherwise 0, so that the command is never picked. */
 export const if_ = (condition: boolean, weight: number) => (condition ? weight : 0);
 
 export const acceptingTime: Act = {
   name: ACCEPT_TIME,
-  // Operators take a while to think of this command.
+  // The weight is low even while the clock is ahead, because operators take a while to think of this command.
   weight: ({ hub: { hub } }) => ((hub?.clock.read().aheadMs ?? 0) > 0 ? 1 : 0.1),
   perform: (_world, hub) => acceptTime(hub, operator),
 };
@@ -234,7 +257,7 @@ const acts: readonly Act[] = [
     weight: (world) => if_(running(world) !== undefined, 0.2),
     perform: async (world, hub) => {
       await pauseRotation(hub, 'master', 'to look at it', operator);
-      // Most runs end before an operator picks `rotation resume` by chance.
+      // Usually schedule the resume, because most runs finish before an operator picks `rotation resume` by chance.
       if (world.dice.chance(0.7))
         world.scheduler.after(world.dice.below(world.knobs.heartbeatMs), 'a pause ends', () => {
           if (!world.faultsStopped) perform(world, resuming);
@@ -276,7 +299,10 @@ const acts: readonly Act[] = [
   },
 ];
 
-/** Adds a host and starts its agent. A host of an existing fleet gets the master key instead of a join token. */
+/**
+ * Adds a host to the hub, creates its machine if necessary, and starts its agent. With `existing`, the host belongs to
+ * an existing fleet, and receives the master key instead of a join token.
+ */
 export async function addNew(world: World, hub: Hub, host: string, existing = false): Promise<void> {
   const { token } = await addHost(
     hub,
@@ -318,10 +344,12 @@ function newName(world: World): string {
   return `agent-${world.snapshot.hosts.size + 1}`;
 }
 
+/** Returns the registered hosts for which the hub has not pinned a key. */
 export function unpinned(world: World): readonly string[] {
   return registered(world).filter((host) => !world.snapshot.pins.has(host));
 }
 
+/** Returns the registered hosts that have not proven to the hub that they use the newest master key. */
 export function unproven(world: World): readonly string[] {
   const current = Math.max(...world.snapshot.masterVersions.keys());
   return registered(world).filter((host) => (world.snapshot.hosts.get(host)?.proven_version ?? 0) < current);

@@ -1,4 +1,11 @@
-/** Operators of shared tokens run plausible commands, and sometimes wrong or concurrent ones. */
+/**
+ * The simulated operator who manages shared tokens: creates them, changes their participants, and runs and rolls back
+ * their rotations. Most commands are plausible in the current state, but some are wrong or concurrent. The list of acts
+ * also includes restarts and a broken listener.
+ *
+ * The *forgotten caller* is a program with its own copy of the token, which no agent updates. It keeps sending the old
+ * version, and so blocks a rotation, until the operator *repoints* it by giving it the current version.
+ */
 
 import { encodeBase64url, utf8 } from '@rollcall/core/bytes';
 import { GROWING_BATCH } from '@rollcall/core/rotation';
@@ -28,6 +35,7 @@ interface TokenAct {
   readonly perform: (at: At, hub: Hub) => Promise<unknown>;
 }
 
+/** The context of a command: the secret that it applies to, and that secret's unfinished rotation, if any. */
 interface At {
   readonly world: World;
   readonly tokens: TokenWorld;
@@ -35,7 +43,10 @@ interface At {
   readonly running: RotationRow | undefined;
 }
 
-/** Runs one command, or sometimes two concurrently. With `wanted`, runs that command if it is plausible now. */
+/**
+ * Starts one random command, and sometimes two concurrently. With `wanted`, starts that command if its weight is
+ * currently above zero, and otherwise does nothing.
+ */
 export function actAsTokenOperator(world: World, tokens: TokenWorld, wanted?: string): void {
   const times = tokens.dice.chance(0.2) ? 2 : 1;
   let act: TokenAct | undefined;
@@ -66,10 +77,14 @@ export async function beginTokens(world: World, tokens: TokenWorld, hub: Hub): P
   if (tokens.dice.chance(0.6)) tokens.callers.push({ name: 'forgotten', secret, tokenHost: undefined, text });
 }
 
+/**
+ * Returns the callers to declare as participants of the first token: `cron` in half of the runs, and otherwise none.
+ */
 function declared({ dice }: TokenWorld): readonly string[] {
   return dice.chance(0.5) ? ['caller:cron'] : [];
 }
 
+/** Returns the context for a command on `secret`, which by default is a random one of the run's shared tokens. */
 export function contextOf(
   world: World,
   tokens: TokenWorld,
@@ -84,13 +99,17 @@ function disabledOf({ snapshot }: World, secret: string): readonly number[] {
   return rows.flatMap((row) => (row.secret === secret && row.state === 'disabled' ? [row.version] : []));
 }
 
+/** Returns the hosts that use an assignment of this secret that a restore has removed from the hub's database. */
 function hostsAhead({ world, tokens, secret }: At): readonly string[] {
   return registered(world).filter((host) =>
     tokens.ledger.lost.isLost(host, world.agents.get(host)?.applied.get(secret)),
   );
 }
 
-/** A deadline ends the promise to hosts with lost assignments, so runs with a planned restore have fewer. */
+/**
+ * A factor for the probability of leaks and deadlines. It is lower in runs with a planned restore (`hasFiles`), because
+ * a deadline cancels the guarantee for hosts whose assignments the restore has lost.
+ */
 const urgency = ({ knobs }: TokenWorld): number => (knobs.hasFiles === true ? 0.2 : 1);
 
 const ifRunning = ({ running }: At, weight: number) => if_(running !== undefined, weight);
@@ -235,7 +254,7 @@ const acts: readonly TokenAct[] = [
     },
   },
   {
-    // The blockers named who still sends the old one.
+    // Models an operator who has learned from the rotation's blockers which caller still sends the old version.
     name: 'repoint the forgotten caller',
     weight: () => 1,
     perform: async ({ world, tokens }) => repoint(world, tokens),
@@ -253,7 +272,8 @@ const acts: readonly TokenAct[] = [
     name: 'restart the hub',
     weight: () => 0.7,
     perform: async ({ world }) => {
-      // Stop the hub from outside, because this task ends with the hub's process.
+      // Stop the hub from an event outside its process, because this task belongs to that process and is killed with
+      // it.
       world.scheduler.after(0, 'the hub is stopped', () => {
         if (world.hub.stop()) world.coverage.note('the hub was stopped cleanly');
       });
@@ -274,7 +294,7 @@ const acts: readonly TokenAct[] = [
   },
 ];
 
-/** Gives callers with their own copy of a token the version that the fleet sends now. */
+/** Gives each caller that has its own copy of a token the version that an active host currently sends. */
 export function repoint(world: World, tokens: TokenWorld): void {
   for (const caller of tokens.callers) {
     if (caller.tokenHost !== undefined) continue;
@@ -286,7 +306,10 @@ export function repoint(world: World, tokens: TokenWorld): void {
   }
 }
 
-/** Moves callers from evicted or lost hosts to a healthy one. If there is no such host, `repoint` gives them a token. */
+/**
+ * Moves each caller whose host is no longer active, or no longer covered by the containment guarantee, to a host that
+ * is both. If there is no such host, the caller has no token until `repoint` gives it a copy.
+ */
 export function moveCallers(world: World, tokens: TokenWorld): void {
   for (const [index, caller] of tokens.callers.entries()) {
     const hosts = hostsOf(world, tokens, caller.secret);
@@ -295,13 +318,17 @@ export function moveCallers(world: World, tokens: TokenWorld): void {
   }
 }
 
+/** Returns the active hosts that the containment guarantee covers for this secret. */
 function hostsOf({ snapshot }: World, { ledger }: TokenWorld, secret: string): readonly string[] {
   return [...snapshot.hosts.values()].flatMap(({ id, status }) =>
     status === 'active' && ledger.isCovered(secret, id) ? [id] : [],
   );
 }
 
-/** The repair is an upgrade of the agent, so it includes a restart. */
+/**
+ * Repairs a listener that accepts every token, and leaves any other listener alone. The repair stands for an upgrade of
+ * the agent, so it restarts a running agent.
+ */
 export function repairListener(machine: World['agents'] extends ReadonlyMap<string, infer M> ? M : never): void {
   if (!machine.place.acceptsAnything) return;
   machine.place.acceptsAnything = false;

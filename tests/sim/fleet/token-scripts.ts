@@ -1,4 +1,8 @@
-/** Scripts for the rotations of a shared token. */
+/**
+ * Scripts that lead the simulator's `fleet` scenario through rotations of a shared token, including rollbacks, leaks
+ * and restores. A script causes events that are rare in random runs. It fixes some settings (`knobs`) and `choices`,
+ * and then plays its `cues` in order. A cue repeats an action until an event has occurred or a condition is true.
+ */
 import { call } from '../acts/callers.ts';
 import { backUp, restore } from '../acts/restores.ts';
 import { actAsTokenOperator, repoint } from '../acts/token-operator.ts';
@@ -8,11 +12,17 @@ import type { World } from '../world.ts';
 import { command, cutOff, MILD, reconnect, refused, settled, tokenCommand } from './cues.ts';
 
 const SECRET = 'api';
+/**
+ * A single token with a short quiet window (the time for which the old version must be unused), so rotations are fast.
+ */
 const QUICK: Partial<TokenKnobs> = { secrets: [SECRET], quietWindowMs: 8_000, hasFiles: false };
 
 const start: Cue<World> = tokenCommand('token rotation start');
 
-/** Fixes the forgotten caller, and confirms each step. */
+/**
+ * Returns a cue that advances the rotation every few seconds until `until` is reached. Each time, it first updates the
+ * forgotten caller, whose own copy of the old version would otherwise block the rotation.
+ */
 export function advanceUntil(until: NonNullable<Cue<World>['until']>): Cue<World> {
   const act = (world: World): void => {
     if (world.tokens === undefined) return;
@@ -22,7 +32,7 @@ export function advanceUntil(until: NonNullable<Cue<World>['until']>): Cue<World
   return { until, act, everyMs: 2_000 };
 }
 
-/** A caller sends the first version, to the hub or to a listener. */
+/** Returns a cue in which a caller sends version 1 to the hub or to a listener, until the event `until` occurs. */
 function callWithFirstVersion(until: string): Cue<World> {
   const act = (world: World): void => {
     const text = world.snapshot.tokenVersions.get(`${SECRET} 1`)?.text;
@@ -90,7 +100,7 @@ export const tokenScripts: readonly Script<World>[] = [
     ],
   },
   {
-    // Ends early, so that the seed's faults and commands meet the first step of the rollback.
+    // The cues stop early, so that the seed's random faults and commands occur during the first step of the rollback.
     name: 'token-undo-faults',
     knobs: MILD,
     choices: { tokens: QUICK, reason: 'planned', auto: 'off' },

@@ -1,4 +1,13 @@
-/** Containment for shared tokens: every verifier always accepts the versions that callers are assigned to send. */
+/**
+ * The simulator's checks of the containment guarantee for shared tokens: at every moment, each verifier (the hub or an
+ * agent's listener) accepts every version that callers are assigned to send. An assignment tells a host which versions
+ * to accept and to send.
+ *
+ * The checks compare the hosts' assignments with each other, watch the responses to calls, and compare each new
+ * assignment with the table in `reference-phases.ts`. The `note…` entries assert nothing, and only update which hosts
+ * the guarantee covers. An *adoption* is `secret adopt`, with which a restored hub takes over the versions that hosts
+ * use.
+ */
 import type { Call } from '../acts/callers.ts';
 import { ADOPT } from '../acts/restores.ts';
 import { applies } from '../exemptions.ts';
@@ -9,8 +18,8 @@ import type { World } from '../world.ts';
 import { assertThat, type Check } from './invariant.ts';
 
 /**
- * After each commit and each change of an agent, every verifier accepts every version that a caller sends. Hosts that have not confirmed
- * an assignment do not count.
+ * After each commit and each change of an agent's state, every verifier accepts every version that a host sends. Hosts
+ * that the ledger does not cover, such as those that have not yet applied an assignment, are exempt.
  */
 const verifiersAcceptSentVersions: Check = {
   onCommit: (world) => assertContainment(world),
@@ -45,7 +54,11 @@ function assertContainment(world: World): void {
   }
 }
 
-/** A host with a lost assignment and the hub need not agree. Hosts that agreed before the restore must. */
+/**
+ * Returns why the guarantee does not apply to this pair of caller and verifier, or `undefined` if it applies. A host
+ * whose assignment a restore has lost does not have to agree with the hub, but it must still agree with the hosts that
+ * it agreed with before the restore.
+ */
 function whyExempt(
   { agents, exemptions }: World,
   ledger: TokenLedger,
@@ -77,6 +90,7 @@ const noCallerIsRefused: Check = {
   },
 };
 
+/** Returns why the verifier may refuse this call, or `undefined` if it must not. */
 function whyCallIsExempt(world: World, ledger: TokenLedger, { caller, text, verifier }: Call): string | undefined {
   const { tokenHost, secret } = caller;
   const known = ledger.values.get(text);
@@ -89,7 +103,10 @@ function whyCallIsExempt(world: World, ledger: TokenLedger, { caller, text, veri
   return whyExempt(world, ledger, secret, [tokenHost, verifier]);
 }
 
-/** An adoption keeps the hosts that agreed before the restore. Others may have got the version of the backup since. */
+/**
+ * After an adoption, the hosts that agreed before the restore stay covered. Any other host whose assignment it replaces
+ * is no longer covered, because that host may have received the backup's version in the meantime.
+ */
 const noteAdoption: Check = {
   onCommit: ({ tokens }, before, after, by) => {
     if (tokens === undefined || by?.name.endsWith(ADOPT) !== true) return;
@@ -100,7 +117,10 @@ const noteAdoption: Check = {
   },
 };
 
-/** A leak or its expiry ends the second version of an adoption, even if a host still sends it. */
+/**
+ * An adoption keeps a second version enabled for a limited time. A leak or the end of that time disables the version
+ * even if a host still sends it, so that host is no longer covered.
+ */
 const noteEndOfAdoptedVersion: Check = {
   onCommit: ({ tokens, agents, hasLostRecords }, before, after, by) => {
     if (!hasLostRecords || by?.name.endsWith('token disable') || by?.name.endsWith(ADOPT)) return;
@@ -113,6 +133,7 @@ const noteEndOfAdoptedVersion: Check = {
   },
 };
 
+/** Returns the value of this version, or an empty string if it is unknown or destroyed. */
 function textOf({ tokenVersions }: StoreSnapshot, secret: string, version: number): string {
   return tokenVersions.get(`${secret} ${version}`)?.text ?? '';
 }
@@ -130,7 +151,8 @@ const assignmentsMatchPhase: Check = {
       const own = [false, true].map((hasEnded) => referenceSets(after, secret, hasEnded && mayEnd(after, secret)));
       own.push(...setsAfterHandover(world, after, secret));
       own.push(...setsBeforeReturn(after, secret, before.tokenAssignments.get(key)?.send));
-      // The trust record keeps versions out that a restored phase would assign.
+      // After a restore, the hub does not assign versions that its trust record lists as revoked or expired, even if
+      // the restored phase would include them.
       const trusted =
         own[0]?.accepts.filter(
           (version) => !ledger.revoked.has(textOf(after, secret, version)) && !ledger.hasEnded({ secret, version }),
@@ -146,7 +168,11 @@ const assignmentsMatchPhase: Check = {
   },
 };
 
-/** A handover ends at its time, even if the hub has not left `planned` yet. */
+/**
+ * Returns the additional assignment that is valid once a handover has expired. In a handover, a rotation in `planned`
+ * temporarily accepts the version of the rotation that it has superseded. That version expires on time, even if the hub
+ * has not left `planned` yet.
+ */
 function setsAfterHandover({ hub }: World, snapshot: StoreSnapshot, secret: string): readonly ReferenceSets[] {
   const rotation = runningOf(snapshot, secret);
   const untilMs = enabledOf(snapshot, secret)?.enabled_until ?? Infinity;
@@ -154,7 +180,10 @@ function setsAfterHandover({ hub }: World, snapshot: StoreSnapshot, secret: stri
   return [{ accepts: [rotation.from_version], sends: [rotation.from_version] }];
 }
 
-/** In the rollback of a cutover, a host that has `sent` the new version may keep it until the step `returning`. */
+/**
+ * Returns the additional assignment that is valid in the rollback of a cutover: until the step `returning`, a host may
+ * keep the new version if that is the version that it `sent` before.
+ */
 function setsBeforeReturn(snapshot: StoreSnapshot, secret: string, sent: number | undefined): readonly ReferenceSets[] {
   const rotation = runningOf(snapshot, secret);
   const step = cutoverStepOf(snapshot, secret);
@@ -167,20 +196,26 @@ function inOrder(versions: readonly number[]): readonly number[] {
   return [...versions].sort((a, b) => a - b);
 }
 
+/**
+ * Whether a version of the secret can expire, because its rotation has a deadline or it is only temporarily enabled.
+ */
 function mayEnd(snapshot: StoreSnapshot, secret: string): boolean {
   const running = runningOf(snapshot, secret);
   return running === undefined ? enabledOf(snapshot, secret) !== undefined : running.deadline !== null;
 }
 
+/** Returns the versions that the hub must currently accept, according to the table in `reference-phases.ts`. */
 export function acceptedByHub(ledger: TokenLedger, snapshot: StoreSnapshot, secret: string): readonly number[] {
   const rotation = runningOf(snapshot, secret);
-  // No host is assigned to send a temporarily enabled version.
+  // Passing `true` leaves out a temporarily enabled version, because no host is assigned to send it.
   if (rotation === undefined) return referenceSets(snapshot, secret, true).accepts;
   const hasEnded = ledger.hasEnded({ secret, version: rotation.from_version });
   return referenceSets(snapshot, secret, hasEnded && rotation.deadline !== null).accepts;
 }
 
-/** With values, because a restored hub may use a number again. */
+/**
+ * What one host accepts and sends. It contains the tokens' values, because a restored hub may reuse a version number.
+ */
 interface Holding {
   readonly name: string;
   readonly listens: boolean;
@@ -188,7 +223,7 @@ interface Holding {
   readonly sends: string;
 }
 
-/** The applied assignments of the running hosts that use the token, without clones. */
+/** Returns the applied assignments of the running hosts that use the token. Copies of hosts are left out. */
 function heldBy({ agents, snapshot }: World, secret: string): readonly Holding[] {
   return [...agents.values()].flatMap(({ name, host, state, listens, tokensToSend }) => {
     const held = state?.durable.assignments.get(secret);

@@ -1,4 +1,11 @@
-/** Hub clock: only a change of the hub's clock extends a deadline, and an expired version stays expired. */
+/**
+ * The simulator's checks of the "hub clock" guarantee for the master key: only a confirmed change of the hub's clock
+ * extends a deadline, and an expired version stays expired. `hub-clock-tokens.ts` covers shared tokens.
+ *
+ * A version's *window* is the time until its deadline, during which the hub still accepts it after a rotation. The
+ * *floor* is the time that the hub last stored. The hub's time never falls below it, unless an operator sets the time
+ * back with `hub accept-time`, which also starts a new *epoch*.
+ */
 import { equalBytes } from '@rollcall/core/bytes';
 import { limits } from '@rollcall/core/limits';
 import type { Hub } from '@rollcall/hub/parts';
@@ -11,23 +18,32 @@ import { assertThat, type Check } from './invariant.ts';
 /** Far more than a start takes with the slowest simulated database. */
 const LONGEST_START_MS = 3_600_000;
 
+/** The time and epoch of each hub process at the previous step. */
 const lastReading = new WeakMap<Hub, { readonly nowMs: number; readonly epoch: number }>();
-/** The epoch that each `hub accept-time` begins if it sets the time back. Other replicas follow it once. */
+/**
+ * The epoch that each `hub accept-time` starts if it sets the time back. The time of another replica may go back once,
+ * when that replica enters this epoch.
+ */
 const rewoundEpochs = new WeakMap<World, readonly number[]>();
 /** Hubs that have just committed `hub accept-time`. */
 const accepting = new WeakSet<Hub>();
 /**
- * The epoch that each replica was in when one of them stored an earlier time and moved the deadlines. Until its next epoch, a
- * replica still has the later time and the deadlines that belong to it.
+ * The epoch that each replica was in when one of the replicas stored an earlier time and moved the deadlines. Until its
+ * next epoch, a replica still uses the later time and the deadlines that belong to that time.
  */
 const settingBack = new WeakMap<Hub, number>();
-/** When each master key expired, by version and value. */
+/** When each master key expired, in the scheduler's time, by the key that `windowOf` returns. */
 const ended = new WeakMap<World, Map<string, number>>();
 
+/**
+ * The hub's time and its floor go back only through `hub accept-time`. A starting hub also does not jump far ahead of
+ * its stored time without a confirmation.
+ */
 const hubTimeNeverGoesBack: Check = {
   onHubStarted: (world, hub, before) => {
     const nowMs = hub.clock.now();
-    // Another replica may have changed the stored time during the start. This one follows at its next poll.
+    // Another replica may have changed the stored time during the start. The starting replica notices that at its next
+    // poll.
     assertThat(
       nowMs >= Math.min(before.clockFloorMs, world.snapshot.clockFloorMs),
       'hub clock',
@@ -86,7 +102,7 @@ const endedWindowsStayClosed: Check = {
   onAnswered: (world, { request, bearer, before, nowMs }, { status }) => {
     if (status !== 200 || request.path !== '/v1/heartbeat' || bearer === undefined) return;
     const masterVersion = before.masterVersions.get(bearer.version);
-    // A restored backup may hold a version as the current one whose window was over.
+    // In a restored backup, a version that had already expired can be the current version again.
     if (masterVersion === undefined || masterVersion.state === 'current') return;
     const endedMs = ended.get(world)?.get(windowOf(masterVersion)) ?? Number.POSITIVE_INFINITY;
     assertThat(
@@ -97,7 +113,9 @@ const endedWindowsStayClosed: Check = {
   },
 };
 
-/** The hub stores its time before it refuses an expired version. */
+/**
+ * The hub stores its time before it refuses an expired version, so that a restart cannot make the version valid again.
+ */
 const refusedIsWritten: Check = {
   onAnswered: (world, { request, host, bearer, before, hubNowMs }, { status }) => {
     if (status !== 401 || request.path !== '/v1/heartbeat' || request.tokens.length > 0 || bearer === undefined) return;
@@ -120,10 +138,12 @@ const refusedIsWritten: Check = {
 
 type MasterVersion = NonNullable<ReturnType<StoreSnapshot['masterVersions']['get']>>;
 
+/** Returns a key for this master key. It includes the value, because a restored hub may reuse a version number. */
 function windowOf({ version, master }: MasterVersion): string {
   return `${version} ${Buffer.from(master ?? []).toString('hex')}`;
 }
 
+/** A commit never moves a previous version's deadline later, unless that commit confirms a jump of the clock. */
 const windowsOnlyShorten: Check = {
   onCommit: (_world, before, after) => {
     if (after.timesAccepted > before.timesAccepted) return;
@@ -136,7 +156,7 @@ const windowsOnlyShorten: Check = {
   },
 };
 
-/** The hub refuses an expired version, as soon as its cache must have seen the deadline. */
+/** The hub refuses an expired version, once enough time has passed for its cache to contain the deadline. */
 const expiredVersionsAreRefused: Check = {
   onAnswered: ({ ledger, cacheAgeMs }, { request, bearer, hubNowMs, nowMs }, { status }) => {
     if (status !== 200 || request.path !== '/v1/heartbeat' || bearer === undefined) return;

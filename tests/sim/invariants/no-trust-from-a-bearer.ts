@@ -1,4 +1,11 @@
-/** No trust from a bearer: only a join, an approval, an accepted first use or the pinned key itself changes a pin. */
+/**
+ * The simulator's checks of the guarantee "no trust from a bearer". A bearer is a host token that anyone with the
+ * master key can compute, so it must never be enough to change a pin, which is the hub's record of a host's public key.
+ * Only a join, an operator's approval, an accepted first use, or a proof made with the pinned key may change a pin.
+ *
+ * The checks also cover incarnations: a host's incarnation is a counter, and increasing it invalidates the host's
+ * earlier credentials. The `note…` entries assert nothing, and only record authorizations in the ledger.
+ */
 
 import { decodeBase64url, equalBytes } from '@rollcall/core/bytes';
 import { joinKey, joinProof, parseJoinToken } from '@rollcall/core/keys';
@@ -18,6 +25,10 @@ const noteJoins: Check = {
   },
 };
 
+/**
+ * Every new pin is authorized by a key rotation, by a join that uses up a token in the same commit, by an approval, or
+ * by an accepted first use. `hub accept-restore` may also repeat an earlier key rotation.
+ */
 const pinsAreAuthorized: Check = {
   onCommit: ({ ledger }, before, after, by) => {
     for (const [host, fingerprint] of after.pins) {
@@ -39,7 +50,7 @@ const pinsAreAuthorized: Check = {
   },
 };
 
-/** Using up a join token and pinning the key are one transaction. */
+/** The hub uses up a join token only in the transaction that pins the joining key. */
 const tokensAreSpentForPins: Check = {
   onCommit: ({ ledger }, before, after) => {
     for (const { id, host, state } of after.tokens.values()) {
@@ -66,7 +77,10 @@ const aNewPinIsANewIncarnation: Check = {
   },
 };
 
-/** The hub accepts heartbeats only from active hosts. Even the master key cannot impersonate a host that has not joined. */
+/**
+ * The hub accepts heartbeats only from active hosts. Even an attacker with the master key cannot impersonate a host
+ * that has not joined.
+ */
 const onlyActiveHostsAreAccepted: Check = {
   onAnswered: ({ ledger, snapshot, cacheAgeMs }, { request, host, nowMs }, { status }) => {
     if (status !== 200 || request.path !== '/v1/heartbeat' || host === undefined) return;
@@ -95,7 +109,10 @@ const formerIncarnationsAreRefused: Check = {
   },
 };
 
-/** The next host with the same name would inherit a leftover pin. Hosts with replayed rows are exempt. */
+/**
+ * A removed or evicted host has no pin, because the next host with the same name would inherit it. Hosts for which an
+ * attacker has replayed an older database row are exempt.
+ */
 const removedHostsHaveNoPin: Check = {
   onCommit: ({ ledger }, _before, { hosts, pins }) => {
     for (const host of pins.keys()) {
@@ -120,7 +137,9 @@ const noteFirstUses: Check = {
   },
 };
 
-/** Returns `host fingerprint` if the proof matches a join token of this host. */
+/**
+ * Returns `host fingerprint` if the join request's proof matches a join token of its host, and otherwise `undefined`.
+ */
 function provenKey(ledger: World['ledger'], request: Request): string | undefined {
   const { host, hostKey, instance, proof, csr } = readJson(request.body) as JoinBody;
   const bytes = (text: string) => decodeBase64url(text) ?? new Uint8Array();
@@ -134,11 +153,12 @@ function provenKey(ledger: World['ledger'], request: Request): string | undefine
   return `${host} ${new HostPublicKey(claim.hostPublicKey).fingerprint}`;
 }
 
-/** Whether a machine that had the former key asked for the new one. */
+/** Whether a machine with the private key of the host's pin in `before` asked for the pin in `after`. */
 function isRotated({ keyProofs }: World['ledger'], before: StoreSnapshot, after: StoreSnapshot, host: string): boolean {
   return keyProofs.has(`${host} ${before.pins.get(host)} ${after.pins.get(host)}`);
 }
 
+/** Whether this commit uses up a join token of the host. */
 function spendsAToken(before: StoreSnapshot, after: StoreSnapshot, host: string): boolean {
   return [...after.tokens.values()].some(
     (token) => token.host === host && token.state === 'used' && before.tokens.get(token.id)?.state === 'live',

@@ -1,4 +1,11 @@
-/** Proof by use for shared tokens: a rotation advances only on probes and usage counts of its verifiers. */
+/**
+ * The simulator's checks of the "proof by use" guarantee for shared tokens: a rotation advances only on evidence from
+ * its verifiers, which are the hub and the agents' listeners.
+ *
+ * Callers switch only after probes (test requests) have shown that every verifier accepts both versions. A version is
+ * disabled only after the verifiers' usage counts show that it was unused for a whole quiet window. The checks compare
+ * the hub's decisions with the probes and calls that the ledger has recorded.
+ */
 
 import type { HeartbeatBody } from '@rollcall/protocol';
 import { ACCEPT_RESTORE } from '../acts/operator.ts';
@@ -35,9 +42,13 @@ const noteEvidence: Check = {
   },
 };
 
+/** When an agent sent each request, by the request's body. */
 const sentAt = new WeakMap<Uint8Array, number>();
 
-/** A counter reports exactly the calls since it started. It counts no probes, and gets a new id if it loses counts. */
+/**
+ * An agent's usage counter reports exactly the calls that were accepted since the counter started. It does not count
+ * probes, and it receives a new id if it loses counts.
+ */
 const countsAreOfCallers: Check = {
   onRequest: (world, machine, { body, path }) => {
     const ledger = world.tokens?.ledger;
@@ -63,13 +74,18 @@ const countsAreOfCallers: Check = {
   },
 };
 
-/** For each counter on a disk, the number of uses before it started. */
+/**
+ * The number of uses that preceded each counter's start, by disk history (`lineage`) and then by counter and version.
+ */
 const beganAt = new WeakMap<object, Map<string, number>>();
 
 /** `secret host revision issuedAt` of every assignment that a machine has applied. */
 const everApplied = new WeakMap<World, Set<string>>();
 
-/** After a replayed row, a host may have the revision, but with other tokens. */
+/**
+ * The hub counts an assignment as proven only if the host has applied it. The time of issue must match too, because
+ * after an attacker has replayed a database row, the host may have the same revision with other tokens.
+ */
 const provenAssignmentWasApplied: Check = {
   onAgentState: (world, { host }, { durable }) => {
     if (world.tokens === undefined) return;
@@ -92,7 +108,10 @@ const provenAssignmentWasApplied: Check = {
   },
 };
 
-/** A restored database may rotate away from a value that was disabled since. The trust record makes the hub refuse that value. */
+/**
+ * Whether the rotation's old version was already revoked, and the hub's probe of it was refused. After a restore, a
+ * rotation can start from such a version, and the hub's trust record makes the hub refuse it.
+ */
 function startsFromRevoked(ledger: TokenLedger, snapshot: StoreSnapshot, rotation: RotationRow): boolean {
   const { secret, from_version } = rotation;
   return (
@@ -101,14 +120,20 @@ function startsFromRevoked(ledger: TokenLedger, snapshot: StoreSnapshot, rotatio
   );
 }
 
-/** The hub answers the old version with 503 once its unconfirmed wall clock has passed the deadline of a leak. */
+/**
+ * Whether the hub's wall clock may have passed the deadline of a leak. While that clock is unconfirmed, the hub answers
+ * the old version with status 503.
+ */
 function isUndecided({ hub }: World, { reason, deadline }: RotationRow): boolean {
   return reason === 'leak' && hub.time?.mayHavePassed(deadline) === true;
 }
 
 const LATE_SWITCH_MS = 300_000;
 
-/** After a leak, the hub stops waiting for verifiers five minutes before the deadline, or at half time if that is later. */
+/**
+ * Whether the hub may switch callers without waiting for all verifiers. After a leak, it does so five minutes before
+ * the deadline, or halfway to the deadline if that is later. This does not apply to an operator's command.
+ */
 function isLateSwitch({ hub, scheduler }: World, { reason, deadline, started_at: startMs }: RotationRow): boolean {
   if (reason !== 'leak' || deadline === null || scheduler.current?.name.startsWith('operator')) return false;
   return (hub.time?.now() ?? 0) >= Math.max(deadline - LATE_SWITCH_MS, (startMs + deadline) / 2);
@@ -167,12 +192,17 @@ const disabledVersionWasQuiet: Check = {
 /** The hub reads the blockers up to this many statements before it commits the next phase. */
 const STATEMENTS_OF_A_STEP = 60;
 
+/**
+ * Whether the hub could rightly conclude that `participant` accepted no call with this version for a whole quiet
+ * window. Calls that the hub cannot know about are ignored: those after the host sent its report, or for the hub
+ * itself, those after it read the blockers.
+ */
 function wasQuiet(world: World, ledger: TokenLedger, secret: string, version: number, participant: string): boolean {
   const { quietWindowMs } = (world.tokens as NonNullable<World['tokens']>).knobs;
   const { slow, slowMs } = world.knobs;
   const nowMs = world.scheduler.nowMs;
   const uses = ledger.uses(participant, secret, version);
-  // The hub's clock may run slightly slow, and jumps when its wall clock is set forward.
+  // Shorten the window, because the hub's clock may run slightly fast, and jumps when its wall clock is set forward.
   const windowMs = quietWindowMs * 0.99 - ledger.hubJumpsMs(nowMs - 2 * quietWindowMs);
   const readMs = nowMs - (slow > 0 ? STATEMENTS_OF_A_STEP * slowMs : 1);
   const isFree = (fromMs: number, untilMs: number) => !uses.some((atMs) => atMs > fromMs && atMs <= untilMs);
@@ -183,7 +213,10 @@ function wasQuiet(world: World, ledger: TokenLedger, secret: string, version: nu
   return reports.some(({ sentMs, takenMs }) => isFree(takenMs - windowMs, sentMs));
 }
 
-/** Rotations whose phase ends in this commit because it has no blockers, rather than by a deadline. */
+/**
+ * Returns the rotations that this commit moves from `phase` to one of the phases `into`, each with the ledger.
+ * Rotations whose old version has passed its deadline are left out, because they advance regardless of blockers.
+ */
 function advancedRotations(
   world: World,
   before: StoreSnapshot,
@@ -192,7 +225,7 @@ function advancedRotations(
   into: readonly string[],
 ): readonly (readonly [RotationRow, TokenLedger])[] {
   const ledger = world.tokens?.ledger;
-  // `hub accept-restore` repeats steps that the trust record has.
+  // `hub accept-restore` needs no new evidence, because it only repeats steps that the trust record contains.
   if (ledger === undefined || world.scheduler.current?.name.endsWith(ACCEPT_RESTORE)) return [];
   return [...after.tokenRotations.values()].flatMap((rotation) => {
     const former = before.tokenRotations.get(rotation.secret);
@@ -202,7 +235,7 @@ function advancedRotations(
   });
 }
 
-/** All active or suspended hosts that use the token and have a listener, except excluded ones. */
+/** Returns the active or suspended hosts that use the token and have a listener, except excluded and exempt hosts. */
 function verifiers(world: World, snapshot: StoreSnapshot, { secret, excluded }: RotationRow): readonly string[] {
   return [...world.agents.values()]
     .filter(({ name, host, listens }) => {

@@ -174,7 +174,8 @@ export class Service {
     try {
       this.#agent?.reportUsage(utf8(JSON.stringify({ uses, clock })));
     } catch (error) {
-      // A report can arrive after its version was destroyed. The agent counts the other uses, and a library does not repeat it.
+      // A report can arrive after its version was destroyed. The agent still counts the report's other uses, and a
+      // library does not send the report again.
       if (!isRollcallError(error, 'usage_version_unknown')) throw error;
     }
     return this.#agent !== undefined;
