@@ -1,4 +1,11 @@
-/** One run: sets a fleet up, lets it rotate among events and faults, and returns what happened. */
+/**
+ * Performs one run of the soak test (see docs/contributing/soak.md). It sets up a fleet, lets two secrets rotate many
+ * times under traffic, and returns what happened, which `judge.ts` then evaluates.
+ *
+ * Two kinds of disturbance occur during a run. An event is an everyday occurrence, such as a restart. A fault is a
+ * problem that the hub must report, and that the run then fixes. A "call" in this file is a notification from the hub
+ * other than the news that a rotation is done.
+ */
 import { appendFileSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { AuditCheckpointAnswer, AuditRecord } from '@rollcall/protocol';
@@ -15,9 +22,10 @@ import { type HubEvent, listCalls, Progress } from './progress.ts';
 import { compare, type Growth, measure, type Usage } from './resources.ts';
 
 export interface Plan {
+  /** How many rotations each secret must finish. */
   readonly rotations: number;
   readonly seed: string;
-  /** One of them occurs for each rotation. */
+  /** The events to draw from. One event occurs for each rotation. */
   readonly events: readonly EventName[];
   readonly faults: readonly Fault[];
   readonly say: (text: string) => void;
@@ -26,23 +34,25 @@ export interface Plan {
   readonly logs?: string;
 }
 
+/** What the run records as it goes. */
 interface Story {
   readonly events: EventName[];
-  /** Each fault whose rotation has ended after the fix, with the calls about its secret meanwhile. */
+  /** Each fault whose rotation finished after the fix, with the notifications about its secret in the meantime. */
   readonly faults: { readonly name: string; readonly calls: readonly HubEvent[] }[];
+  /** How resource usage has grown since the baseline rotation. */
   growth: readonly Growth[];
 }
 
 export interface Result extends Readonly<Story> {
-  /** Why the run ended early. */
+  /** Why the run stopped early, or `null` if it did not. */
   readonly failure: string | null;
   readonly rotations: Readonly<Record<Secret, number>>;
-  /** The audited actions of operators after the set-up. */
+  /** The operator actions in the audit log since the setup. */
   readonly commands: readonly string[];
   readonly calls: readonly HubEvent[];
   readonly requests: Traffic['counts'];
   readonly daemon: Pick<Restarts, 'restarts' | 'mostDown'>;
-  /** The control: at the end, every service and PostgreSQL must refuse the first value. */
+  /** Whether, at the end, every service and PostgreSQL refuse the values from before the first rotation. */
   readonly refusesFirstValues: boolean;
   readonly minutes: number;
 }
@@ -54,13 +64,24 @@ interface Run {
   readonly story: Story;
 }
 
+/** The number of rotations after which resource usage is first measured. */
 export const BASELINE_ROTATION = 10;
-/** Longer than the hub waits before a call, so that a second call for the same fault would arrive. */
+/**
+ * How long a reported fault stays unfixed. This is longer than the hub waits before it sends a notification, so that a
+ * duplicate for the same fault would arrive.
+ */
 const UNFIXED_MS = 100_000;
 const GIVE_UP_MS = 600_000;
-/** About the length of an undisturbed rotation, so that events hit every phase. */
+/**
+ * The longest random delay before an event. It is about as long as an undisturbed rotation, so that events hit every
+ * phase.
+ */
 const EVENT_SPREAD_MS = 15_000;
 
+/**
+ * Performs the run, cleans up, and returns the result. A failure during the rotations is returned in `failure`, but a
+ * failure of the setup is thrown.
+ */
 export async function soak(plan: Plan): Promise<Result> {
   const startedMs = performance.now();
   const cleanup = new AsyncDisposableStack();
@@ -91,12 +112,12 @@ async function observe(plan: Plan, world: World): Promise<Omit<Result, 'minutes'
     calls: listCalls(world),
     requests: { ...world.traffic.counts },
     daemon: countRestarts(world.apps.flatMap((app) => app.daemonEvents())),
-    // Last, because the hub rightly reports these requests.
+    // This comes last, because these requests rightly cause notifications.
     refusesFirstValues: await refusesFirstValues(world),
   };
 }
 
-/** Rejects if a rotation stalls for good. */
+/** Polls the rotations, and prints new notifications. Rejects if a rotation stalls for `GIVE_UP_MS`, or on an abort. */
 async function watch({ plan, world, progress }: Run): Promise<void> {
   for (let shown = 0; !world.cleanup.disposed; await sleep(1_000)) {
     plan.signal.throwIfAborted();
@@ -110,13 +131,17 @@ async function watch({ plan, world, progress }: Run): Promise<void> {
   }
 }
 
+/** Causes the events and the faults, waits for all rotations, and records the growth of resource usage. */
 async function play(run: Run): Promise<void> {
   const [baseline] = await Promise.all([causeEvents(run), ...secrets.map((secret) => plantFaults(run, secret))]);
   await reach(run, run.plan.rotations);
   if (baseline !== undefined) run.story.growth = compare(baseline, await measure(run.world));
 }
 
-/** Returns the usage after the tenth rotation, which must be measured between two events. */
+/**
+ * Causes one event for each rotation. Returns the resource usage after the baseline rotation, or `undefined` if the run
+ * is too short. It is measured here because no event may be in progress at that time.
+ */
 async function causeEvents(run: Run): Promise<Usage[] | undefined> {
   const { plan, world, progress, story } = run;
   const dice = createDice(plan.seed);
@@ -139,6 +164,7 @@ async function causeEvents(run: Run): Promise<Usage[] | undefined> {
   return baseline;
 }
 
+/** For each fault of the secret: causes it, waits for the hub's notification, fixes it, and waits for the rotation. */
 async function plantFaults(run: Run, secret: Secret): Promise<void> {
   const { plan, world, progress, story } = run;
   const calls = (): HubEvent[] => listCalls(world).filter(({ data }) => data.secret === secret);
@@ -158,6 +184,7 @@ async function plantFaults(run: Run, secret: Secret): Promise<void> {
   }
 }
 
+/** Waits until each of the secrets has finished at least `done` rotations. */
 async function reach({ world, progress }: Run, done: number, of: readonly Secret[] = secrets): Promise<void> {
   const isReached = (): boolean => of.every((secret) => progress[secret].done >= done);
   await world.until(`${done} rotations are done`, isReached, done * GIVE_UP_MS);

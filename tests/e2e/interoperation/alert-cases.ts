@@ -21,7 +21,10 @@ export interface AlertCase {
   readonly alert: string;
   /** The labels that the firing alert must have. */
   readonly labels: Readonly<Record<string, string>>;
-  /** The simulated time at which the alerts are checked, in both scenarios. */
+  /**
+   * How long both scenarios run in simulated time. The alert must be firing at the end of `fires`, and no alert may
+   * fire at any time during `silent`.
+   */
   readonly at: string;
   /** The evaluation interval, if a minute would make the test slow. */
   readonly every?: string;

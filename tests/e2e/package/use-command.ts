@@ -1,4 +1,8 @@
-/** Uses a `rollcall` command as an operator does: from a shell, in an empty folder, with the system's own Node. */
+/**
+ * Checks that a packaged or installed `rollcall` command works, by running a whole rotation with it as an operator
+ * would: from a shell, in an empty directory, and with the system's own Node. The package tests and the smoke test use
+ * it.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -16,29 +20,34 @@ import { runTool } from '../harness/tool.ts';
 import { waitUntil, whileUnproven } from '../harness/wait-until.ts';
 import { type Program, startService } from '../integrations/services.ts';
 
-/** Without the folders that npm adds for its scripts, one of which has the clone's Node. */
+/** `PATH` without the directories that npm adds for its scripts, one of which contains this checkout's own Node. */
 export const systemPath: string = (process.env['PATH'] ?? '')
   .split(delimiter)
   .filter((folder) => !folder.includes('node_modules'))
   .join(delimiter);
 
+/** A test service that runs directly from the TypeScript sources of this checkout. */
 export const serviceOfTheClone: Program = {
   name: 'TypeScript',
   command: [process.execPath, join(root, 'tests/e2e/integrations/servers/typescript.ts'), 'node:http'],
 };
 
-/** Agents search all processes of the machine, so no other test may have this token. */
+/** The token to import. Agents search running processes for copies of it, so no other test may use the same value. */
 const OLD_TOKEN = `the-token-that-this-fleet-has-had-${process.pid}-days`;
 
 interface Shell {
   readonly dir: string;
   /** Runs `rollcall LINE` in bash, expects the exit code, and returns standard output. */
   readonly run: (line: string, exit?: number) => Promise<string>;
+  /** Starts `rollcall LINE` in the background. The process is killed when the test finishes. */
   readonly start: (line: string) => ChildProcess;
   readonly until: typeof waitUntil;
 }
 
-/** Sets up a hub, an agent and the services, rotates their token under traffic, and stops both daemons. */
+/**
+ * Uses `command` to set up a hub, an agent and the given services, and rotates their token while callers send requests.
+ * Asserts that no request fails, that the old token is refused afterwards, and that both daemons exit cleanly.
+ */
 export async function expectRotation(command: string, ...programs: readonly Program[]): Promise<void> {
   const shell = openShell(command);
   const { dir, run, start, until } = shell;
@@ -86,6 +95,7 @@ export async function expectRotation(command: string, ...programs: readonly Prog
   }
 }
 
+/** Initializes and starts a hub. Also checks the command's version, and that the hub serves the dashboard's script. */
 async function startHub({ dir, run, start, until }: Shell): Promise<ChildProcess> {
   expect(await run('--version')).toBe(`${version}\n`);
   await run(`hub init --dir hub --listen 127.0.0.1:${await freePort()}`);
@@ -99,7 +109,10 @@ async function startHub({ dir, run, start, until }: Shell): Promise<ChildProcess
   return hub;
 }
 
-/** Node has a flag of the same name. It would exit with 9, empty the pipe, and run the file's NODE_OPTIONS. */
+/**
+ * Imports the token with `--env-file`, and checks that Node does not interpret that flag. Node has a flag of the same
+ * name, and would exit with 9 for a missing file, consume a pipe, and apply the file's NODE_OPTIONS.
+ */
 async function importToken({ dir, run }: Shell): Promise<void> {
   writeFileSync(join(dir, 'preload.cjs'), "require('node:fs').writeFileSync('preloaded', '');");
   writeFileSync(join(dir, 'node.env'), `NODE_OPTIONS=--require=./preload.cjs\nNODE_TOKEN=${OLD_TOKEN}\n`);

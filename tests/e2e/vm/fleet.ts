@@ -1,4 +1,7 @@
-/** One guest with the package and nginx. The hub and the callers run outside it, at full speed. */
+/**
+ * The fleet of the virtual machine tests: one guest that runs nginx and Rollcall's Debian package. The hub and the
+ * callers run outside the guest, in a private network namespace, so that the virtual machine does not slow them down.
+ */
 import { execFile } from 'node:child_process';
 import { hash } from 'node:crypto';
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -14,18 +17,21 @@ import { Network } from './network.ts';
 
 export const CONNECT = 'rollcall service connect --yes';
 export const SITE = '/etc/nginx/conf.d/api.conf';
+/** The script that installs the package in the guest. */
 export const INSTALL = 'tar -xf /dev/vdb; dpkg -i rollcall_*.deb';
-/** The outcomes if each request succeeds, and the server sees the caller's own address. */
+/** What `call` returns if both requests succeed, and the server sees the caller's own address. */
 export const ALL_SERVED = ['200 192.0.2.2', '200 2001:db8::2'];
 
 const GUEST_ADDRESSES = ['192.0.2.1', '[2001:db8::1]'];
 const ROLLCALL = [process.execPath, '--', mainFile];
 
+/** Returns the fixed value with which the secret of this name is imported. */
 export const firstVersionOf = (secret: string): string => hash('sha256', secret).slice(0, 40);
 
 /**
- * nginx checks the token itself, and answers with the caller's address and the token that it has loaded. The token is in two
- * parts, because a front replaces a whole one with the caller's.
+ * Returns an nginx site that checks the token itself, and answers with the caller's address and the token that nginx
+ * has loaded. The answer splits the token in two, because a front (Rollcall's proxy on the server's port) would replace
+ * a whole token with the one that the caller sent.
  */
 export const siteWith = (token: string): string => `server {
   listen 80; listen [::]:80; access_log off;
@@ -35,9 +41,10 @@ export const siteWith = (token: string): string => `server {
 }
 `;
 
+/** The hub, the guest and the callers of one test. */
 export class Fleet {
   guest!: Guest;
-  /** The version of the secret `api` that nginx has last reported. Callers send it. */
+  /** The value of the secret `api` that nginx reported last. Callers send it. */
   token: string = firstVersionOf('api');
   readonly #directory = mkdtempSync(join(tmpdir(), 'rollcall-'));
   readonly #hubDirectory = join(this.#directory, 'hub');
@@ -58,11 +65,12 @@ export class Fleet {
     rmSync(this.#directory, { recursive: true });
   }
 
-  /** Runs `rollcall` beside the hub. */
+  /** Runs a `rollcall` command against the hub, outside the guest, and returns its output. */
   onHub(...args: string[]): Promise<string> {
     return this.#network.run([...this.#operator, ...args]);
   }
 
+  /** Imports a secret, and allows its rotations to finish without an operator. */
   async importSecret(name: string): Promise<void> {
     const file = join(this.#directory, name);
     writeFileSync(file, firstVersionOf(name), { mode: 0o600 });
@@ -70,19 +78,22 @@ export class Fleet {
     await this.onHub('secret', 'policy', name, '--unattended');
   }
 
-  /** Saves a join token in the guest, as /root/join-token. */
+  /** Adds the host `web` to the hub, and saves its join token in the guest as /root/join-token. */
   async addHost(): Promise<void> {
     await this.guest.write('/root/join-token', await this.onHub('host', 'add', 'web'));
   }
 
-  /** Joins the guest as the tutorial does, and gives nginx a front that checks the token. */
+  /** Joins the guest to the hub as the tutorial does, and puts a front that checks the token on nginx's port. */
   async joinAndConnect(): Promise<void> {
     await this.guest.run(`mkdir -p /etc/app; echo 'scan_paths: [/etc/nginx, /etc/app]' >> /etc/rollcall/agent.yaml
       rollcall agent join --timeout 5m < join-token; rm join-token
       ${CONNECT} nginx ${SITE} --listen :80`);
   }
 
-  /** Sends one request over IPv4 and one over IPv6, without retries. Returns the status of each, and the address that the server saw. */
+  /**
+   * Sends one request over IPv4 and one over IPv6, without retries. Returns the status of each, followed on success by
+   * the caller's address as the server saw it. Updates `token` from the answers.
+   */
   call(port = 80, token = this.token): Promise<string[]> {
     const ask = async (address: string): Promise<string> => {
       const curl = `curl -gs --connect-timeout 5 -m 90 -w '\\n%{http_code}' -H "X-Node-Token: $0" "$1" || true`;
@@ -104,7 +115,7 @@ export class Fleet {
     await waitUntil(`port ${port} answers`, isServed, { withinMs: 180_000, everyMs: 1_000 });
   }
 
-  /** Returns the different outcomes of the requests that callers have sent during `act`. */
+  /** Keeps sending requests while `act` runs, and returns their distinct outcomes. */
   async callDuring(act: () => Promise<unknown>, port = 80): Promise<string[]> {
     const outcomes = new Set<string>();
     const finished = new AbortController();
@@ -151,7 +162,7 @@ export class Fleet {
     return this.callDuring(() => this.startRotation(secret).then(() => this.finishRotation(secret)), port);
   }
 
-  /** Prints the guest's latest warnings and SELinux denials, for a failed test. */
+  /** Prints the guest's latest Rollcall and nginx log lines and its SELinux denials, for a failed test. */
   async printLogs(): Promise<void> {
     const script = "journalctl -b -n 40 -u 'rollcall-*' -u nginx; dmesg | grep avc: | tail";
     console.error(await this.guest.run(script).catch(String));

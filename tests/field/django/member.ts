@@ -1,4 +1,11 @@
-/** Django under gunicorn with a Celery worker, PostgreSQL and Redis, on three hosts behind nginx. */
+/**
+ * The field test of a Django shop: gunicorn and a Celery worker on three hosts behind nginx, with PostgreSQL and Redis.
+ * A field test (a `Member`) rotates the secrets of real third-party software, and reports each measurement as a row.
+ * See docs/contributing/field.md.
+ *
+ * While simulated shoppers send requests, this test connects the shop to Rollcall, and rotates the PostgreSQL and Redis
+ * logins. A full run also rehearses, rolls back, rotates the session key, and tries a broken release.
+ */
 
 import { sleep } from '../../e2e/harness/wait-until.ts';
 import { removeFronts } from '../harness/connect-front.ts';
@@ -26,7 +33,7 @@ export const django: Member = {
     'python3-redis',
     'redis-server',
   ],
-  // Debian 12 has Django 3.2, without SECRET_KEY_FALLBACKS.
+  // Debian 12 ships Django 3.2, which lacks SECRET_KEY_FALLBACKS.
   condaPackages: ['django=4.2', 'python=3.11'],
   isShortWithoutConda: true,
   hosts: ['web-1', 'web-2', 'web-3'],
@@ -61,7 +68,7 @@ export const django: Member = {
     if (!isShort) for (const service of services) await breakRelease(site, service);
     const removal = judgeRequests('web', await underShoppers(() => removeFronts(site, 'web')));
     site.report({ ...removal, measure: `${removal.measure}, while removing`, requests: undefined });
-    // Last, because the hub rightly reports these logins.
+    // This comes last, because these login attempts rightly cause notifications.
     await judgeFirstLogins(site, acceptedBefore);
   },
   async runUnaided(site) {
@@ -81,12 +88,14 @@ export const django: Member = {
   },
 };
 
+/** Restarts the shop's services on one host without Rollcall, and waits until they are ready. */
 async function restart(site: Site, host: Host): Promise<void> {
   const sinceMs = Date.now();
   await host.run(`systemctl restart ${services.map(({ name }) => name).join(' ')}`);
   await untilReady({ ...site, hosts: [host] }, sinceMs);
 }
 
+/** Reports whether both original passwords worked at the start, and neither works now. */
 async function judgeFirstLogins(site: Site, acceptedBefore: number): Promise<void> {
   const acceptedAfter = await tryFirstLogins(site);
   site.report({
@@ -98,8 +107,11 @@ async function judgeFirstLogins(site: Site, acceptedBefore: number): Promise<voi
 }
 
 /**
- * A stopping worker of Debian 12 leaves one BRPOP unanswered, and loses the job that Redis gives to it, whoever stops
- * the worker: https://github.com/celery/kombu/pull/1733. A job that fails, as with a disabled login, is never excused.
+ * Waits until the workers are idle, and returns the row that says how many jobs have run since `sinceMs`.
+ *
+ * One lost job is tolerated for each stop of a worker. On Debian 12, a stopping worker leaves one BRPOP unanswered, and
+ * loses the job that Redis gives to it, whoever stops the worker: https://github.com/celery/kombu/pull/1733. A job that
+ * fails, for example because its login was disabled, is never tolerated.
  */
 async function judgeJobs(site: Site, sinceMs: number): Promise<Row> {
   const query = `select count(*) filter (where shipped), count(*) from orders where placed >= to_timestamp(${sinceMs / 1_000})`;
@@ -124,6 +136,7 @@ async function judgeJobs(site: Site, sinceMs: number): Promise<Row> {
   };
 }
 
+/** Reports, for each service, whether it restarted often enough, and whether too many instances were down at once. */
 async function judgeRestarts(site: Site, rotations: number, sinceMs: number): Promise<void> {
   const least = rotations * site.hosts.length;
   for (const service of services) {
@@ -146,7 +159,7 @@ async function judgeRestarts(site: Site, rotations: number, sinceMs: number): Pr
   }
 }
 
-/** Returns how many of the two servers accept the imported login. */
+/** Returns how many of the two servers, PostgreSQL and Redis, accept their original login. */
 async function tryFirstLogins({ control }: Site): Promise<number> {
   const output = await control.run(`. /run/first.env
     psql -XAtw "$DATABASE_URL" -c "select 'PONG'" || true

@@ -1,4 +1,11 @@
-/** The story of each program that knows one secret, and gets a front on two hosts with `service connect --listen`. */
+/**
+ * The shared field test (see docs/contributing/field.md) for servers that accept only one secret. Such a server gets a
+ * front: Rollcall's proxy on its port, which checks the callers' secret and holds requests while the server restarts.
+ *
+ * The test deploys the program on two hosts, and adds the fronts with `service connect --listen`. It then rotates the
+ * secret, at first with "forgotten" callers that keep sending the old version, and finally removes the fronts. Callers
+ * send requests during each step, and none may fail.
+ */
 
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -15,45 +22,53 @@ import { rotateOnSchedules, untilDone, untilStopped } from './rotations.ts';
 import type { Site } from './site.ts';
 
 export interface Program extends Pick<Member, 'packages' | 'condaPackages'> {
-  /** Of its recipe, secret, unit and user. */
+  /** The name of its recipe, its secret, its systemd unit and its Unix user. */
   readonly name: string;
   readonly port: number;
-  /** Further flags of `secret import`. */
+  /** Additional flags for `secret import`. */
   readonly use?: string;
-  /** A request from its manual, for the question of `service connect`. */
+  /** An example request from the program's manual, as the answer when `service connect` asks for one. */
   readonly request?: string;
   /** Sets the program up as its manual says, with that secret, and starts its unit. */
   readonly install: (host: Host, secret: string, site: Site) => Promise<unknown>;
   /** Fills the running program with data. */
   readonly seed?: (caller: Caller, site: Site) => Promise<unknown>;
-  /** Each way to use the secret. Each gets a caller that reads a token file, and a forgotten one with a copy. */
+  /**
+   * Each way in which a caller can use the secret. For each, the test runs one caller that reads a token file, and one
+   * forgotten caller with its own copy of the secret.
+   */
   readonly calls: Readonly<Record<string, Call>>;
   /** Callers without the secret, whose requests must not fail either. */
   readonly others?: Readonly<Record<string, Call>>;
-  /** What the program itself drops, and the words with which the plan must say so. */
+  /** What the program itself loses when it restarts, each with a pattern for the warning in `rotation plan`. */
   readonly drops?: Readonly<Record<string, RegExp>>;
-  /** Starts further users before the first rotation. The returned function runs after the last one. */
+  /** Starts additional clients before the first rotation. The returned function runs after the last rotation. */
   readonly accompany?: (front: Front) => Promise<() => Promise<void>>;
 }
 
 export interface Front {
   readonly site: Site;
+  /** The program's `ADDRESS:PORT` on each host. */
   readonly targets: readonly string[];
-  /** What the token file has now. */
+  /** Returns the value that the callers' token file contains now. */
   readonly secret: () => string;
-  /** Calls each host until this part of the story ends, and reports the failures. */
+  /** Calls each host repeatedly until the current step of the test finishes, and then reports the failures. */
   readonly keepCalling: (name: string, call: Call, pauseMs?: number) => void;
 }
 
 interface Callers extends Front {
-  /** While `work` runs, each caller ends its connection after each call, as its restart would once. */
+  /**
+   * Runs `work`, and meanwhile makes each caller close its connection after every call. This stands in for a restart of
+   * the callers.
+   */
   readonly reconnecting: (work: () => Promise<unknown>) => Promise<void>;
 }
 
 const PAUSE_MS = 250;
-/** Before and after a command, so that it meets busy connections, and a late failure counts too. */
+/** How long callers run before and after a command, so that it meets busy connections, and late failures count too. */
 const MARGIN_MS = 2_000;
 
+/** Returns the field test for this program. */
 export function behindFront(program: Program): Member {
   return {
     ...program,
@@ -63,7 +78,10 @@ export function behindFront(program: Program): Member {
   };
 }
 
-/** For a program whose package has no unit. Its user owns `files`, which have the secret. */
+/**
+ * Creates a Unix user and a systemd unit for a program whose package has no unit, and starts the unit. `files` maps
+ * paths to the contents of files with the secret, which only that user can read.
+ */
 export async function startUnit(host: Host, name: string, command: string, files: Record<string, string>) {
   const settings = `User=${name}\nWorkingDirectory=~\nExecStart=${command}\nRestart=on-failure`;
   host.write(`/etc/systemd/system/${name}.service`, `[Service]\n${settings}\n`);
@@ -112,7 +130,10 @@ async function run(program: Program, site: Site, isShort: boolean): Promise<void
   await evaluateVersion(program, front, 'The last version, without the front', front.secret(), 'accepted');
 }
 
-/** The operator's example shows the first of the calls. */
+/**
+ * Rotates the secret as an operator without the recipe would. Only the first of the program's calls runs during the
+ * rotation, because the operator's example request shows only that one.
+ */
 async function runUnaided(program: Program, site: Site): Promise<void> {
   const [first, { name, use = '', request, calls }] = [randomBytes(24).toString('hex'), program];
   await deploy(program, site, first);
@@ -134,7 +155,7 @@ async function runUnaided(program: Program, site: Site): Promise<void> {
 
 const listensAt = ({ address }: Host, port: number): string => `bash -c ': < /dev/tcp/${address}/${port}'`;
 
-/** Leaves the secret in a file on `control`. */
+/** Installs, starts and seeds the program on each host. Leaves the secret in /root/secret on the hub's host. */
 async function deploy(program: Program, site: Site, secret: string): Promise<void> {
   const { port, calls, install, seed } = program;
   const start = async (host: Host): Promise<void> => {
@@ -146,13 +167,17 @@ async function deploy(program: Program, site: Site, secret: string): Promise<voi
   site.control.write('/root/secret', secret);
 }
 
-/** The callers keep their connections, unless the command warns of those. */
+/**
+ * Adds the fronts, and waits until `service check` passes. The callers keep their connections open, unless the command
+ * warns about existing connections.
+ */
 async function connect({ name }: Program, { site, reconnecting }: Callers): Promise<void> {
   const [command = ''] = readCommands(name, 0);
   const check = () => Promise.all(site.hosts.map((host) => site.eventually(host, `rollcall service check ${name}`)));
   await ((await connectFronts(site, name, command)) ? reconnecting(check) : check());
 }
 
+/** Runs `work` while all callers send requests, and reports their failures in rows that are labeled with `when`. */
 async function underCallers(program: Program, site: Site, when: string, work: (callers: Callers) => Promise<void>) {
   const { stop, ...callers } = createCallers(program, site, `, ${when}`);
   try {
@@ -213,7 +238,11 @@ function createCallers({ port }: Program, site: Site, when = ''): Callers & { re
   return { site, targets, secret, keepCalling, reconnecting, stop };
 }
 
-/** Each forgotten caller keeps the first version until the rotation has named it. No answer may give it the new one. */
+/**
+ * Rotates the secret while forgotten callers keep sending the first version. Checks that they stop the rotation, that
+ * its status lists each of them, and that no answer reveals the new version to them. Then switches them to the token
+ * file, and waits until the rotation is done.
+ */
 async function rotateWithForgottenCallers(program: Program, { site, secret, keepCalling }: Front): Promise<void> {
   const copies = new Map<string, string>();
   for (const [name, call] of Object.entries(program.calls)) {
@@ -237,8 +266,9 @@ async function rotateWithForgottenCallers(program: Program, { site, secret, keep
   await untilDone(site, program.name, 1);
 }
 
+/** Reports whether `rotation plan` prints each warning in the program's `drops`. */
 async function evaluatePlan({ name, drops = {} }: Program, site: Site): Promise<void> {
-  // The callers must first reach the hub, and count as steady.
+  // Wait until the callers have been reported to the hub, and have called for long enough to count as steady.
   await sleep(6_000);
   const plan = await site.control.run(`rollcall rotation plan ${name} 2>&1 || true`);
   site.say(`the plan:\n${plan}`);
@@ -248,6 +278,7 @@ async function evaluatePlan({ name, drops = {} }: Program, site: Site): Promise<
   }
 }
 
+/** Sends `secret` to each host with each kind of call, and reports whether every outcome equals `bound`. */
 async function evaluateVersion(
   { calls }: Program,
   { site, targets }: Front,

@@ -1,4 +1,11 @@
-/** Servers that accept one value, in six protocols. Each rotates by command and on a schedule, while its other side keeps calling. */
+/**
+ * The field test (see docs/contributing/field.md) of six servers that each accept only one value of a secret, in six
+ * different protocols. Each secret rotates once by command and, in a full run, once on a schedule, while the server's
+ * client or peer keeps calling.
+ *
+ * Five of the servers need a cutover, in which both sides switch at the same moment. Their interruption is compared
+ * with that of a plain restart. The sixth gets a front, Rollcall's proxy on its port, and must not fail any request.
+ */
 import type { Host } from '../harness/hosts.ts';
 import type { Member } from '../harness/member.ts';
 import { readRecipe } from '../harness/recipe.ts';
@@ -9,7 +16,7 @@ import { type Program, programs } from './programs.ts';
 
 const RECIPE = 'Servers with one value';
 const PROPOSED_POLICY = /rollcall secret policy \S+ --switch together/;
-/** How much longer than a plain restart a rotation may interrupt. */
+/** How much longer the interruption of a rotation may be than that of a plain restart. */
 const ALLOWANCE_MS = 3_000;
 
 type Pair = readonly [server: Host, client: Host];
@@ -42,6 +49,9 @@ export const protocols: Member = {
   },
 };
 
+/**
+ * Runs `work` while the client keeps checking that the two sides work together, and returns the results of the checks.
+ */
 function during(
   site: Site,
   [, client]: Pair,
@@ -51,13 +61,17 @@ function during(
   return attemptDuring(site, client, { name: secret, script: works }, work);
 }
 
+/** Restarts both sides at once without Rollcall, to measure the interruption of a plain restart. */
 function restartTogether(site: Site, pair: Pair, program: Program): Promise<Attempts> {
   const restart = (host: Host, at: number): unknown =>
     program.units[at] && host.run(`systemctl restart ${program.units[at]}`);
   return during(site, pair, program, () => Promise.all(pair.map(restart)));
 }
 
-/** Runs the program's blocks of the recipe, and then the command for the policy that those have printed. */
+/**
+ * Imports the secret, and runs the program's code blocks from the recipe. Then runs the `secret policy` command that
+ * those blocks propose. Throws unless they propose a cutover for exactly the programs without a front.
+ */
 async function connect(site: Site, pair: Pair, program: Program, firstBlock: number): Promise<void> {
   const { secret, first, connects, hasFront } = program;
   const hostsOf = (where: string): Host[] => pair.filter(({ name }) => where === 'both' || where === name);
@@ -79,6 +93,7 @@ async function connect(site: Site, pair: Pair, program: Program, firstBlock: num
   site.say(`connected ${program.name}`);
 }
 
+/** Rotates the program's secret, and reports whether each rotation was verified, and how it affected the client. */
 async function rotate(site: Site, pair: Pair, program: Program, plain: Attempts, isShort: boolean): Promise<void> {
   const { control } = site;
   const { name, secret } = program;
@@ -126,6 +141,7 @@ function reportInterruption(site: Site, { name, hasFront }: Program, attempts: A
   });
 }
 
+/** Rotates to a value with which the server cannot start, if the program has one, and expects an automatic rollback. */
 async function rotateToBrokenValue(site: Site, pair: Pair, program: Program): Promise<void> {
   const { name, secret, broken } = program;
   if (broken === undefined) return;
@@ -139,7 +155,7 @@ async function rotateToBrokenValue(site: Site, pair: Pair, program: Program): Pr
   await expectOnlyCurrent(site, pair, program, 'the broken value', broken);
 }
 
-/** Asks the server itself about the value that its client has now, and about another one. */
+/** Reports whether the server itself accepts the value that its client uses now, and rejects `other`. */
 async function expectOnlyCurrent(
   site: Site,
   [, client]: Pair,

@@ -1,25 +1,38 @@
-/** Six servers that accept one value, each with its client or peer on a second host. All settings follow their manuals. */
+/**
+ * The six servers of the field test in `member.ts`. Each accepts only one value of a secret, and has its client or peer
+ * on a second host. All are configured as their own manuals describe.
+ */
 import { randomBytes } from 'node:crypto';
 
 export interface Program {
   readonly name: string;
+  /** The name of its secret in Rollcall. */
   readonly secret: string;
+  /** The secret's value before the first rotation. */
   readonly first: string;
-  /** Scripts that install it on the server's host and then on the other one. `$VALUE` is the first value. */
+  /** The scripts that install it on the server's host and on the second host. `$VALUE` is the first value. */
   readonly deploy: readonly [string, string];
-  /** Where each code block of its recipe runs. */
+  /** For each code block of its recipe, the hosts on which that block runs. */
   readonly connects: readonly ('server' | 'client' | 'both')[];
-  /** The units of a plain restart, on the server's host and on the other one. */
+  /**
+   * The units that a plain restart restarts, on the server's host and on the second host. An empty string means none.
+   */
   readonly units: readonly [string, string];
-  /** Succeeds on the second host while the two sides work together. */
+  /** A script for the second host, which succeeds while the two sides work together. */
   readonly works: string;
-  /** Prints the value that the second host has now. */
+  /** A script for the second host, which prints the value that this host uses now. */
   readonly current: string;
-  /** Succeeds on the second host if the server accepts `$VALUE`. It does not use the recipe's check. */
+  /**
+   * A script for the second host, which succeeds if the server accepts `$VALUE`. It is independent of the recipe's
+   * check command.
+   */
   readonly accepts: string;
-  /** It gets a front instead of a cutover, so no request may fail. */
+  /**
+   * Set if the server gets a front (Rollcall's proxy on its port), so no request may fail. The other servers get a
+   * cutover, which briefly interrupts their clients.
+   */
   readonly hasFront?: true;
-  /** A value with which it cannot start. */
+  /** A value with which the server cannot start. */
   readonly broken?: string;
 }
 

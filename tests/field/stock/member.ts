@@ -1,4 +1,11 @@
-/** Nineteen programs as Debian ships them, and three host daemons. Each is connected by the printed commands, and then asked for its value. */
+/**
+ * The field test (see docs/contributing/field.md) of nineteen programs as Debian ships them, and of three host daemons
+ * whose child processes ("guests") stand in for virtual machines.
+ *
+ * Each program is connected with the commands that Rollcall prints, and its secret is rotated. The test then asks the
+ * program itself which value it uses. It also compares the unit's conduct (such as its signals, child processes and
+ * sockets) with controls: a plain restart, a plain reload and no action, all observed before the unit was connected.
+ */
 import { randomBytes } from 'node:crypto';
 import { NotYet } from '../../e2e/harness/wait-until.ts';
 import type { Host } from '../harness/hosts.ts';
@@ -20,6 +27,7 @@ const LEAST_ROTATED = 17;
 const GUEST_ROTATIONS = 3;
 const programs = [...senders, ...checkers];
 
+/** One deployed program. `first` is the value of its secret before the first rotation. */
 interface Trial {
   readonly site: Site;
   readonly bench: Bench;
@@ -28,6 +36,7 @@ interface Trial {
 }
 
 interface Outcome {
+  /** `falsely done` means that the rotation finished, but the program does not use only the new value. */
   readonly kind: 'rotated' | 'refused' | 'falsely done' | 'failed';
   readonly rows: readonly Row[];
 }
@@ -66,7 +75,7 @@ export const stock: Member = {
     await using cleanup = new AsyncDisposableStack();
     const { control } = site;
     const bench = { control, web: site.hosts[0] as Host, recorder: await startRecorder(control.address, cleanup) };
-    // The import of a whole file leaves out so short a value.
+    // Skip programs that need a short secret, because the import of a whole file ignores such short values.
     const values = await deploy(
       bench,
       programs.filter(({ length }) => length === undefined),
@@ -86,7 +95,9 @@ export const stock: Member = {
   },
 };
 
-/** Repeats the question only while the program gives no answer. */
+/**
+ * Returns whether the program uses this value. Retries, for up to 90 seconds, only while the program gives no answer.
+ */
 async function uses({ site, bench, program }: Trial, value: string): Promise<boolean> {
   const ask = (): Promise<{ isUsed: boolean }> =>
     program.uses(bench, program.name, value).then(
@@ -96,7 +107,11 @@ async function uses({ site, bench, program }: Trial, value: string): Promise<boo
   return (await site.until(`${program.name} answers`, ask, 90_000)).isUsed;
 }
 
-/** Returns how the unconnected unit behaves, by what was done to it. Also shows that its question can tell two values apart. */
+/**
+ * Returns how the unit behaves before it is connected, for each of no action, a reload and a restart. The map is empty
+ * for a host daemon and for a program without a unit. Throws if the program's `uses` check cannot tell its first value
+ * from a random one.
+ */
 async function watchControls(trial: Trial): Promise<Map<string, Conduct>> {
   const { bench, program, first } = trial;
   const { name, unit } = program;
@@ -115,6 +130,11 @@ async function watchControls(trial: Trial): Promise<Map<string, Conduct>> {
   return controls;
 }
 
+/**
+ * Connects the program, rotates its secret, and returns the outcome with its rows. If Rollcall refuses the program, the
+ * row passes only if the refusal offers a remedy, the program still uses its value, and it is neither a host daemon nor
+ * a server with a `port`.
+ */
 async function judge(trial: Trial, controls: ReadonlyMap<string, Conduct>, isShort: boolean): Promise<Outcome> {
   const { site, bench, program, first } = trial;
   const operator = new Operator(site, bench, program);
@@ -137,17 +157,17 @@ async function judge(trial: Trial, controls: ReadonlyMap<string, Conduct>, isSho
       !(await uses(trial, first).catch(() => true)) && (await uses(trial, current).catch(() => false));
     const conduct = await watchUnit(bench.web, program, async () => {
       for (let round = 0; round < rotations; round += 1) await operator.rotate();
-      // The question to a pool ends its sessions at the database.
+      // Stop the callers first, because checking a connection pool's value closes its sessions at the database.
       await callers.stop();
       current = await readCurrent(bench.web, program);
-      // Last, so that the program has the same processes as after the question to its control.
+      // This check comes last, as in the controls, so that the program has the same processes afterwards.
       hasNew = await usesOnlyNew();
     });
     const more = hasGuests ? [await judgeGuests(trial, rotations)] : judgeConduct(program, conduct, controls);
     more.push(...(await judgePort(bench.web, program, before)));
     if (hasNew && hasFront(program)) {
       more.push(await callers.during(() => removeFront(bench.web, program, operator)));
-      // Until now, the front has answered for the server.
+      // Check again, because until now the front has answered instead of the server.
       hasNew = await usesOnlyNew();
     }
     more.push(...(await callers.judge()));
@@ -165,12 +185,16 @@ async function judge(trial: Trial, controls: ReadonlyMap<string, Conduct>, isSho
   }
 }
 
-/** Asks the agent, and not the program's own file. This adds a token file, so it must follow the last rotation. */
+/**
+ * Returns the secret's current value according to the agent, and not to the program's own file. This adds a token file,
+ * so it must be called after the last rotation.
+ */
 async function readCurrent(web: Host, { name, login }: Program): Promise<string> {
   const value = await web.run(`rollcall run --secret CURRENT=${name} -- printenv CURRENT`);
   return login ? decodeURIComponent(new URL(value).password) : value;
 }
 
+/** Compares the unit's conduct during the rotation with the most similar control. Returns no row without controls. */
 function judgeConduct({ name }: Program, seen: Conduct, controls: ReadonlyMap<string, Conduct>): Row[] {
   const [closest] = [...controls]
     .map(([action, control]) => ({ action, differences: compare(seen, control) }))
@@ -182,6 +206,7 @@ function judgeConduct({ name }: Program, seen: Conduct, controls: ReadonlyMap<st
   return [{ measure: `${name}: conduct`, result, bound: `as with ${action}`, isMet: differences.length === 0 }];
 }
 
+/** Returns the row that says whether all guests of a host daemon have survived its restarts. */
 async function judgeGuests({ bench, program }: Trial, rotations: number): Promise<Row> {
   const { started, running } = await countGuests(bench.web, program);
   return {

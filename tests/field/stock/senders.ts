@@ -1,4 +1,8 @@
-/** The programs that send their secret to another system. */
+/**
+ * The programs of the field test in `member.ts` that send their secret to another system, as opposed to checking it.
+ * Each has a script that configures it, and a `uses` check that finds out which value it really uses. Most send their
+ * secret to the recorder, a test server that records the credentials that it receives.
+ */
 import { logsIn, type Program, sends, shows } from './program.ts';
 import { HTTP_PORT, MQTT_PORT, SMTP_PORT } from './recorder.ts';
 
@@ -6,10 +10,10 @@ const RECORDER = `$RECORDER:${HTTP_PORT}`;
 const GET = 'curl -fsS -m 20';
 const SCRAPE = `${GET} 127.0.0.1:9187/metrics | grep -x 'pg_up 1'`;
 const QUERY = "PGPASSWORD=of-the-client timeout 30 psql -XAtw -h /run/postgresql -p 6432 -U shop -c 'select 1'";
-/** Debian's `psql` is a Perl script that takes longer than the query. */
+/** The real `psql` program. The one in Debian's `PATH` is a Perl wrapper that takes longer than the query. */
 const PSQL = '/usr/lib/postgresql/15/bin/psql';
 
-/** Prints the password in the next VRRP advertisement. */
+/** A script that prints the password in the next VRRP advertisement. */
 const READ_VRRP = `python3 -c 'import socket
 wire = socket.socket(socket.AF_INET, socket.SOCK_RAW, 112); wire.settimeout(20)
 print(wire.recv(999)[-8:].decode())'`;
@@ -138,7 +142,7 @@ vrrp_instance web {
   }
 }
 END`,
-    // VRRP has room for eight characters, so keepalived cuts a longer password on each peer.
+    // A VRRP password has at most eight characters, so keepalived truncates a longer one on each peer.
     uses: async ({ control }, _, value) => (await control.run(READ_VRRP)) === value.slice(0, 8),
   },
   {
