@@ -1,6 +1,10 @@
 /**
- * A rotation that a host with data misses, or that the hub forgets. The operator follows docs/reference/key-gate.md, and
- * no program crashes.
+ * The stories of the simulator's `key-absences` scenario. In each, a host with its own encrypted data (the *guest*)
+ * misses a rotation of the encryption key, or a restore makes the hub forget the rotation. `Writings` checks throughout
+ * that the data stays readable.
+ *
+ * No program crashes, and the operator follows docs/reference/key-gate.md. The *key gate* is the check that refuses a
+ * command if it would make a program lose a key that it still needs.
  */
 import { isRollcallError } from '@rollcall/core/errors';
 import { adoptFromHosts } from '@rollcall/hub/internal/simulator';
@@ -38,7 +42,7 @@ interface Story {
   readonly site: Site;
   readonly guest: Guest;
   readonly writings: Writings;
-  /** In which phase the host leaves, or the hub is restored. */
+  /** The phase of the rotation in which the host leaves, or the hub is restored. */
   readonly phase: string;
 }
 
@@ -49,16 +53,19 @@ const PLANNED = { secret: ENCRYPTS, reason: 'planned', exclude: [], deadlineMs: 
 const RETRY_MS = 10_000;
 const ATTEMPTS = 60;
 
-/** By the seed's number, so that any 15 seeds in a row have each absence in each phase. */
+/** The seed's number selects the phase and the absence, so that any 15 consecutive seeds cover every combination. */
 const PHASES = ['accept', 'switch', 'observe'] as const;
 const absences: readonly Absence[] = [removeService, unassign, evict, vanishFromPool, restoreHub];
 
+/**
+ * Adds and connects the guest, plays the absence that `seed` selects, and waits until all programs use the current key.
+ */
 export async function rotateAroundGuest(site: Site, writings: Writings, seed: number): Promise<void> {
   const guest = new Guest(site.world, writings);
   const absence = absences[seed % absences.length] as Absence;
   await (absence === vanishFromPool ? joinPool(site, guest) : joinByName(site));
   await connect(site, guest);
-  // No hub can protect the data of a program that it has never heard of.
+  // Wait for the guest's report, because the hub cannot protect the data of a program that it does not know about.
   await runUntil(site.world, 'the hub knows the --verify of the guest', () => {
     const files = site.world.hub.hub?.reports.last(GUEST)?.report.tokenFiles ?? [];
     return files.some(({ reencrypters }) => reencrypters !== undefined);
@@ -87,7 +94,10 @@ async function joinPool(site: Site, { host: { machine } }: Guest): Promise<void>
   machine.start();
 }
 
-/** Follows the advice of a refusal. */
+/**
+ * Connects the guest's program. If the key gate refuses because the guest still needs an old version, follows the
+ * refusal's advice: enables that version, connects again, re-encrypts the data, and disables the version.
+ */
 async function connect(site: Site, guest: Guest): Promise<void> {
   await guest.awaitAssignment();
   const version = await guest.connect();
@@ -131,7 +141,10 @@ async function evict({ site, guest, writings, phase }: Story): Promise<void> {
   );
 }
 
-/** Until it returns, the host keeps its keys. It may lose one only if it returns while it is still connected. */
+/**
+ * Lets the rotation finish, and then readmits the guest with `admit`. The guest must keep its keys while it is away. It
+ * may lose a key only if its program is still connected when it returns.
+ */
 async function bringBack(site: Site, guest: Guest, writings: Writings, admit: () => Promise<void>): Promise<void> {
   await settle(site);
   const staysConnected = site.world.dice.chance(0.3) || guest.host.files.get(ENCRYPTS)?.accept.length !== 1;
@@ -141,6 +154,7 @@ async function bringBack(site: Site, guest: Guest, writings: Writings, admit: ()
   if (!staysConnected) await connect(site, guest);
 }
 
+/** Cuts the guest's power during a rotation, so that it expires from its pool, and starts it again later. */
 async function vanishFromPool({ site, guest, phase }: Story): Promise<void> {
   const { world } = site;
   await rotateUntil(site, phase);
@@ -163,6 +177,10 @@ async function vanishFromPool({ site, guest, phase }: Story): Promise<void> {
   guest.startDaemon();
 }
 
+/**
+ * Restores the hub to a backup from before the rotation, and runs `secret adopt` to recover the lost key from the
+ * hosts. Throws a `Violation` if the hub then lacks a key that data has needed.
+ */
 async function restoreHub({ site, writings, phase }: Story): Promise<void> {
   const { world } = site;
   await runFor(site, 1);
@@ -192,7 +210,10 @@ async function restoreHub({ site, writings, phase }: Story): Promise<void> {
     throw new Violation('readable keys', 'the restored hub lacks a key that data has needed');
 }
 
-/** Follows the hint of `tokens_unconfirmed`. All hosts are online, and have had time to report. */
+/**
+ * Runs `secret adopt`. If the hub refuses with `tokens_unconfirmed`, follows its hint: suspends the hosts that it
+ * lists, adopts again, and resumes them. All hosts are online, and have had time to report.
+ */
 async function adoptKeys({ world }: Site, hub: Hub): Promise<void> {
   try {
     await adoptFromHosts(hub, ENCRYPTS, {}, operator);
@@ -207,7 +228,7 @@ async function adoptKeys({ world }: Site, hub: Hub): Promise<void> {
   }
 }
 
-/** Starts a rotation, and returns soon after it has reached this phase. */
+/** Starts a rotation, and returns within `RETRY_MS` after it has reached this phase or has finished. */
 async function rotateUntil(site: Site, phase: string): Promise<void> {
   const { dice, snapshot: before } = site.world;
   const former = before.tokenRotations.get(ENCRYPTS)?.id;
@@ -219,7 +240,7 @@ async function rotateUntil(site: Site, phase: string): Promise<void> {
   await runFor(site, dice.below(RETRY_MS));
 }
 
-/** Repeats a command while the hub refuses it. */
+/** Repeats a command until it succeeds. Throws a `Violation` (`liveness`) after `ATTEMPTS` attempts. */
 async function insist(site: Site, name: string, act: (hub: Hub) => Promise<unknown>): Promise<void> {
   const { scheduler } = site.world;
   let isDone = false;
@@ -241,7 +262,7 @@ async function insist(site: Site, name: string, act: (hub: Hub) => Promise<unkno
   throw new Violation('liveness', `the hub keeps refusing ${name}: ${refusal}`);
 }
 
-/** Ends outside a transaction, so that the database can be copied. */
+/** Runs the simulation for `ms`, and then until no transaction is open, so that the database can be copied. */
 async function runFor({ world }: Site, ms: number): Promise<void> {
   const untilMs = world.scheduler.nowMs + ms;
   while (world.scheduler.nowMs < untilMs) await step(world, untilMs);

@@ -1,4 +1,8 @@
-/** The operator's commands that could cost an encryption key, at any time. Those that are a person's word say so to `Writings`. */
+/**
+ * The operator of the simulator's `key-commands` scenario, who runs commands that could lose an encryption key at
+ * arbitrary times. The hub must either refuse a command or keep the data readable. A command with which the operator
+ * explicitly gives up a key or a host's data first tells `Writings`, the check of readability, to allow that loss.
+ */
 
 import {
   applySetup,
@@ -34,6 +38,10 @@ export const SPARE = 'spare';
 
 type Commands = Record<string, (hub: Hub) => Promise<unknown>>;
 
+/**
+ * Schedules a random command about every five seconds until the faults stop, and a regular cleanup. With `givesUp`, the
+ * commands include those that deliberately give up data.
+ */
 export function startCommands(site: Site, writings: Writings, givesUp: boolean): void {
   const { world } = site;
   const all = Object.entries({
@@ -51,7 +59,10 @@ export function startCommands(site: Site, writings: Writings, givesUp: boolean):
   tidyUp(site);
 }
 
-/** These commands need an old version and no rotation, which is rare while faults last. */
+/**
+ * Runs, one after another, the commands that manage an old key, such as enabling it to read a backup. Call it after the
+ * rotations have finished. The commands need an old version and no running rotation, which is rare during faults.
+ */
 export async function readBackup(site: Site, writings: Writings): Promise<void> {
   const { world } = site;
   const all = ofSecrets(site, writings);
@@ -62,7 +73,10 @@ export async function readBackup(site: Site, writings: Writings): Promise<void> 
   }
 }
 
-/** Undoes what would keep the rotations from ending. */
+/**
+ * Every 30 seconds, undoes what would keep the rotations from finishing: suspensions, a pause and, once the faults have
+ * stopped, the schedule.
+ */
 function tidyUp(site: Site): void {
   site.world.scheduler.after(30_000, 'the operator tidies up', () => tidyUp(site));
   for (const { id, status } of site.world.snapshot.hosts.values())
@@ -111,7 +125,8 @@ function ofSecrets({ world }: Site, writings: Writings): Commands {
       return destroyDisabledVersion(hub, ENCRYPTS, version, operator);
     },
     'secret delete': (hub) => deleteSecret(hub, anyKey(), operator),
-    // The hub asks for a confirmation only while there is an old version, or a rotation.
+    // Declare another use only if an old version or a rotation exists, because the hub asks for a confirmation only
+    // then.
     'secret declare': async (hub) => {
       const kept = hub.secrets
         .versions(ENCRYPTS)
@@ -137,6 +152,7 @@ function ofHosts({ world: { dice }, hosts }: Site): Commands {
   };
 }
 
+/** Returns the commands with which the operator accepts that hosts may lose data. */
 function givingUp({ hosts }: Site, writings: Writings): Commands {
   const last = hosts.at(-1) as Host;
   return {

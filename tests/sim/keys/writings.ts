@@ -1,6 +1,10 @@
 /**
- * The guarantee "Readable keys", judged by the variables of the fake processes and the text of the managed files. Each
- * process writes and reads all the time, and so does a job behind each file.
+ * The simulator's check of the "readable keys" guarantee: every program must have all the keys that existing data and
+ * unexpired signatures need, and the hub must keep every encryption key until an operator destroys it.
+ *
+ * The check reads the keys from the variables of the simulated processes, and from the text of the managed files (the
+ * user's own files, which the agent edits). It assumes that every process, and a job behind each managed file,
+ * constantly writes with its first key and reads everything that was written.
  */
 import { environmentOf, findListedKeys, type Token, type Tokens } from '@rollcall/run/internal/credentials';
 import { Violation } from '../engine/scheduler.ts';
@@ -9,25 +13,30 @@ import type { Instance } from '../restarts/services.ts';
 import type { Site } from '../restarts/site.ts';
 import { EARLIER_KEY, ENCRYPTS, firstKeysOf, formatFile, LIFETIME_MS, parseFile, SIGNS } from './secrets.ts';
 
+/** A process or file that contains the keys of one secret. */
 export interface Holder {
   readonly name: string;
   readonly host: Host;
   readonly secret: string;
-  /** It writes with the first. */
+  /** The keys with which it can read. It writes with the first key. */
   readonly keys: readonly string[];
 }
 
-/** When each key last signed or encrypted. A key leaves when nothing needs it any more. */
+/**
+ * The keys that existing data needs, each with the time when it last signed or encrypted. A key is removed once nothing
+ * needs it.
+ */
 type Data = Map<string, number>;
 
+/** Tracks which keys the written data needs, and fails the run if a reader or the hub lacks one of them. */
 export class Writings {
-  /** Jobs, and the commands that re-encrypt. */
+  /** The running jobs and re-encryption commands. `jobs.ts` adds and removes them. */
   readonly others: Set<Holder> = new Set();
   /** Whether each host has its own data. Signatures always travel between hosts. */
   readonly isLocal: boolean;
-  /** `SECRET VERSION` of those that an operator has asked the hub to destroy. */
+  /** `SECRET VERSION` of the versions that an operator has asked the hub to destroy. */
   readonly condemned: Set<string> = new Set();
-  /** A program on a further host, whose data is always its own. */
+  /** A program on an additional host (see `guest.ts`). Its data is never shared with other hosts. */
   guest: Instance | undefined;
   readonly #site: Site;
   readonly #data = new Map<string, Data>();
@@ -43,10 +52,10 @@ export class Writings {
     this.isLocal = isLocal;
   }
 
-  /** Call after each step. */
+  /** Records what is being written, and fails the run if a needed key is missing. Call it after each step. */
   check(): void {
     const { nowMs } = this.#site.world.scheduler;
-    // A process that has ended in this step wrote until now.
+    // Include the previous step's holders, because a process that has exited in this step wrote until now.
     const before = this.#holders;
     this.#holders = [...this.#listDaemons(), ...this.others, ...this.#readFiles()];
     for (const { host, secret, keys } of [...before, ...this.#holders])
@@ -59,7 +68,7 @@ export class Writings {
       if (holder.secret === ENCRYPTS && !holder.keys.includes(EARLIER_KEY))
         this.#fail(`${holder.name} lacks the key from before Rollcall`);
     }
-    // A job can start on any host at any time.
+    // The token files need all keys too, because a job can start on any host at any time.
     for (const host of this.#listHosts())
       for (const [secret, { accept }] of host.files)
         this.#expectReader({
@@ -71,12 +80,18 @@ export class Writings {
     this.#expectHubToKeep();
   }
 
-  /** A person's word. From now on, this host may lose data of the secret, but the hub must still keep the keys. */
+  /**
+   * Records an operator's explicit decision that this host may lose its data for the secret from now on. The hub must
+   * still keep the keys.
+   */
   giveUp(secret: string, host: Host): void {
     this.#givenUp.add(`${secret} ${host.name}`);
   }
 
-  /** Call right after a restore. Returns the keys that the hub has lost and must take back, because a host has used them. */
+  /**
+   * Returns the keys that a restore has removed from the hub, and that the hub must recover because data needs them.
+   * Call it directly after the restore, so that the missing versions do not fail the run.
+   */
   noteRestore(): string[] {
     const { tokenVersions } = this.#site.world.snapshot;
     const lost = [...this.#archived].filter(([id]) => !tokenVersions.has(id));
@@ -84,16 +99,21 @@ export class Writings {
     return lost.map(([, key]) => key).filter((key) => [...this.#data.values()].some((data) => data.has(key)));
   }
 
-  /** Rewrites what was there when the command began. */
+  /**
+   * Records a successful re-encryption of the host's data. The token's other key is then no longer needed, unless
+   * something has written with it after `beganAtMs`.
+   */
   reencrypt(host: Host, { other }: Token, beganAtMs: number): void {
     const data = this.#of(ENCRYPTS, host);
     if (other !== undefined && (data.get(other.token) ?? 0) <= beganAtMs) data.delete(other.token);
   }
 
+  /** Whether `key` alone can read all of the host's encrypted data. */
   isReadableWith(host: Host, key: Token | undefined): boolean {
     return [...this.#of(ENCRYPTS, host).keys()].every((needed) => needed === key?.token);
   }
 
+  /** Fails the run if the holder lacks a key that the data needs, unless an operator has given up that data. */
   #expectReader({ name, host, secret, keys }: Holder): void {
     const data = this.#of(secret, host);
     for (const key of data.keys()) {
@@ -106,6 +126,7 @@ export class Writings {
     }
   }
 
+  /** Fails the run if the hub has lost an encryption key that no operator has asked it to destroy. */
   #expectHubToKeep(): void {
     const { tokenVersions } = this.#site.world.snapshot;
     for (const [id, text] of this.#archived)
@@ -142,6 +163,7 @@ export class Writings {
     return [...this.#site.hosts, ...(this.guest ? [this.guest.host] : [])];
   }
 
+  /** Returns the data that `host` reads and writes with this secret, which is either its own or shared by the hosts. */
   #of(secret: string, host?: Host): Data {
     const id =
       (this.isLocal || (host && host === this.guest?.host)) && secret !== SIGNS ? `${secret} ${host?.name}` : secret;
@@ -155,7 +177,7 @@ export class Writings {
   }
 }
 
-/** What `rollcall run` puts into the variable of a process. */
+/** Returns the keys that `rollcall run` puts into the environment variable of a process that starts with `token`. */
 export function keysOfProcess(host: Host, secret: string, token: Token): string[] {
   const tokens = host.files.get(secret) as Tokens;
   const of = { secret, path: '', agentPath: '', variable: 'APP_KEY' };

@@ -1,4 +1,14 @@
-/** The guarantee "Restart budget", judged by what the fake processes really do. */
+/**
+ * The simulator's checks of the "restart budget" guarantee for programs under `rollcall run` (the wrapper). They
+ * observe what the simulated processes really do, and do not rely on the agents' reports. They fail a run if Rollcall:
+ * - takes down more instances of a service at once than its budget or `--batch` allows
+ * - stops the last healthy instance of a service that is unavailable during a restart
+ * - starts another restart after the hub has learned that a restart of the same service failed
+ * - disables or withdraws a version that a process still uses
+ *
+ * Deadlines and exclusions exempt some of these cases (see `overrides.ts`). The hub can act only on what agents have
+ * reported, so the checks also track when it learned each fact.
+ */
 import { versionIn } from '@rollcall/core/internal/run';
 import { Violation } from '../engine/scheduler.ts';
 import { applies } from '../exemptions.ts';
@@ -9,44 +19,58 @@ import { findDeadline, hasEnded, isExcluded, type Override } from './overrides.t
 import { areCurrent, type Instance, isAlive, isHealthy, type Service } from './services.ts';
 import type { Observer, Process, Wrapper } from './wrapper.ts';
 
-/** `heardAtMs`: the hub has answered a heartbeat that the agent sent after it could see this. */
+/**
+ * Something that happened to an instance at `atMs`. `heardAtMs` is when the hub learned of it: when the hub answered a
+ * heartbeat that the agent sent after it could have observed the fact.
+ */
 interface Fact {
   readonly atMs: number;
   heardAtMs?: number;
 }
 
+/** What the checks track about one instance. */
 interface Notes {
-  /** Its last restart. */
+  /**
+   * The instance's last restart: the versions before and after it, the `--batch` that applied, and what overrode the
+   * budget, if anything.
+   */
   restart?: {
     readonly from: readonly number[];
     readonly batch: number;
     override: Override | undefined;
     to?: readonly number[];
   };
-  /** That restart has stopped a healthy process, and the instance has not been healthy since. */
+  /** Whether that restart has stopped a healthy process, and the instance has not been healthy since. */
   isTaken: boolean;
-  /** A process of a restart has ended by its defect. `wrapper`: where that last happened. */
+  /**
+   * Set when a process that a restart started has exited because of its defect. `wrapper` is the wrapper in which that
+   * last happened.
+   */
   failure?: (Fact & { readonly wrapper: Wrapper | undefined }) | undefined;
-  /** The wrapper whose restart has failed, until it has the current versions. Unlike `failure`, this outlasts an exclusion. */
+  /**
+   * The wrapper whose restart has failed, until the instance uses the current versions. Unlike `failure`, this is not
+   * cleared by an exclusion.
+   */
   failedIn?: Wrapper | undefined;
-  /** Why it is not healthy does not matter. */
+  /** Set while the instance has no process that is ready, whatever the cause. */
   outage?: Fact | undefined;
-  /** Since when it has been up. Until the hub has heard of that, it need not know that the instance exists. */
+  /** When the instance first stayed up. Until the hub has learned that, it may not know that the instance exists. */
   arrival?: Fact | undefined;
-  /** When its wrapper started. Unset once its program has stayed up. */
+  /** When the instance's wrapper started. Cleared once its program has stayed up. */
   startedAtMs?: number | undefined;
-  /** When the wrapper exited that the hub counts on. Unset once a later one has stayed up. */
+  /** When the wrapper that the hub expects to be running exited. Cleared once a later wrapper has stayed up. */
   missedSinceMs?: number | undefined;
-  /** The largest `--batch` during its present turn. */
+  /** The largest `--batch` that has applied during the instance's current restart slot, or 1 if it has no slot. */
   batch: number;
 }
 
+/** Tracks all instances, and fails the run on a violation. `Site` passes it the wrappers' events. */
 export class RestartChecks implements Omit<Observer, 'onExit'> {
   /** The `--batch` that the operator gave, for the last rotation of each secret. */
   readonly batches: Map<string, number> = new Map();
   readonly #world: World;
   readonly #notes: ReadonlyMap<Instance, Notes>;
-  /** By the body of a heartbeat: up to when its agent had seen the programs. */
+  /** For each heartbeat, by its body: the time up to which its agent had observed the programs. */
   readonly #seenUntilMs = new WeakMap<Uint8Array, number>();
 
   constructor(world: World, services: readonly Service[]) {
@@ -56,6 +80,7 @@ export class RestartChecks implements Omit<Observer, 'onExit'> {
     );
   }
 
+  /** The hooks to add to `world.checks`. They follow heartbeats, restart slots and phases. */
   readonly check: Check = {
     onStep: () => this.follow(),
     onRequest: (_world, machine, { path, body }) => {
@@ -79,7 +104,9 @@ export class RestartChecks implements Omit<Observer, 'onExit'> {
     },
   };
 
-  /** Call after each step, and before a check. */
+  /**
+   * Updates what is tracked about each instance from its current state. Call it after each step, and before a check.
+   */
   follow(): void {
     const atMs = this.#world.scheduler.nowMs;
     for (const [instance, notes] of this.#notes) {
@@ -98,17 +125,21 @@ export class RestartChecks implements Omit<Observer, 'onExit'> {
     }
   }
 
-  /** The hub no longer has to count the instance, until it has been up again. */
+  /** Stops requiring the hub to account for the instance, until the instance has stayed up again. */
   forget(instance: Instance): void {
     Object.assign(this.#of(instance), { failure: undefined, arrival: undefined, missedSinceMs: undefined });
   }
 
-  /** An operator stops the instance, so Rollcall is not the reason why it is down. */
+  /** Records that an operator stops the instance, so that its downtime does not count against the restart budget. */
   onStopped(instance: Instance): void {
     this.forget(instance);
     this.#of(instance).isTaken = false;
   }
 
+  /**
+   * Records that a restart begins. Fails the run if the hub knew that another instance of the service had failed,
+   * unless a deadline has passed or this instance is retrying its own failed restart.
+   */
   onRestart(instance: Instance): void {
     const world = this.#world;
     const notes = this.#of(instance);
@@ -143,6 +174,10 @@ export class RestartChecks implements Omit<Observer, 'onExit'> {
       this.#world.coverage.note('a restart served two secrets');
   }
 
+  /**
+   * Records that a restart has taken `process` out of service, and checks the budget. Does nothing if another process
+   * keeps the instance healthy, or if `process` was defective anyway.
+   */
   onTaken(instance: Instance, process: Process): void {
     if (isHealthy(instance) || process.defect !== undefined) return;
     this.follow();
@@ -153,6 +188,7 @@ export class RestartChecks implements Omit<Observer, 'onExit'> {
     if (instance.service.handover === 'closes') this.#checkLastHealthy(instance, notes.restart?.override);
   }
 
+  /** Records a failed restart if a process that was started with new versions has exited with a defect. */
   onEnded(instance: Instance, { defect, purpose, versions }: Process): void {
     if (defect === undefined) return;
     this.#world.record(`${instance.name} has ended with ${versions}`);
@@ -178,21 +214,24 @@ export class RestartChecks implements Omit<Observer, 'onExit'> {
   }
 
   /**
-   * Returns the missed instance that the hub takes to be repaired when `instance` has stayed up, if any. Each wrapper has a new
-   * id, so the hub can only count the instances of a host (docs/reference/failures.md#restarts). It mistakes one for another
-   * only if it did not count on `instance`, and `instance` started when the other one was already missed.
+   * Returns the missing instance that the hub considers repaired now that `instance` has stayed up, if there is one.
+   *
+   * Each wrapper has a new id, so the hub can only count the instances on a host (see
+   * docs/reference/failures.md#restarts). It mistakes one instance for another only if it did not expect `instance` to
+   * be running, and `instance` started when the other instance was already missing.
    */
   #findMistakenFor(instance: Instance): Instance | undefined {
     const { startedAtMs, arrival } = this.#of(instance);
     if (startedAtMs === undefined || arrival?.heardAtMs !== undefined) return undefined;
     const missedSinceMs = (peer: Instance): number => this.#of(peer).missedSinceMs ?? Number.POSITIVE_INFINITY;
-    // The hub keeps those that it has missed the longest.
+    // Pick the instance that went missing last, because the hub keeps those that have been missing the longest.
     return this.#peersOf(instance)
       .filter((peer) => peer.host === instance.host && missedSinceMs(peer) <= startedAtMs)
       .toSorted((a, b) => missedSinceMs(a) - missedSinceMs(b))
       .at(-1);
   }
 
+  /** Fails the run if Rollcall has taken down more instances of the service than its budget or `--batch` allows. */
   #checkBudget(instance: Instance, override: Override | undefined): void {
     if (!applies(this.#world, 'restart budget', override)) return;
     const { name, budget, instances } = instance.service;
@@ -207,6 +246,7 @@ export class RestartChecks implements Omit<Observer, 'onExit'> {
       );
   }
 
+  /** Fails the run if Rollcall stops the last healthy instance, although the hub knew that all others were down. */
   #checkLastHealthy(instance: Instance, override: Override | undefined): void {
     const peers = this.#peersOf(instance);
     const isKnownDown = (peer: Instance): boolean => {
@@ -219,10 +259,14 @@ export class RestartChecks implements Omit<Observer, 'onExit'> {
       this.#fail(`Rollcall stops ${instance.name}, the last healthy instance of its service`);
   }
 
+  /**
+   * Handles a rotation's change of phase. Fails the run if a version is disabled or withdrawn while a process uses it,
+   * or is disabled while an instance that the rotation should wait for is dead after its restart.
+   */
   #onPhase(rotation: RotationRow): void {
     const { secret, phase, deadline, excluded } = rotation;
     const users = [...this.#notes.keys()].filter(({ service }) => service.secrets.includes(secret));
-    // The hub forgets a missed program when a rotation has finished without it.
+    // The hub forgets a missing program when a rotation has finished without it.
     if (phase === 'done') for (const one of users) if (!isHealthy(one)) this.forget(one);
     if (hasEnded(rotation)) this.#world.coverage.note(`restarts, ${rotation.reason}: ${phase}`);
     if (phase !== 'disable' && phase !== 'withdrawing') return;
@@ -241,7 +285,10 @@ export class RestartChecks implements Omit<Observer, 'onExit'> {
     }
   }
 
-  /** A turn that `--batch` has allowed can outlast the switch. Only for that do the checks read the hub's turns. */
+  /**
+   * Updates each instance's `batch`. A restart slot that `--batch` has allowed can outlast the phase `switch`. This is
+   * the only purpose for which the checks read the hub's table of restart slots.
+   */
   #followTurns(): void {
     const { database, snapshot } = this.#world;
     const rows = database.sqlite.prepare('select token_file from restart_turns').all([]) as { token_file: string }[];
@@ -269,8 +316,9 @@ export class RestartChecks implements Omit<Observer, 'onExit'> {
 }
 
 /**
- * Whether the failure of a healthy instance has ended: it has the versions that it needs, or it was started again and has stayed
- * up. A rollback can change the needed versions during that start. The wrapper's own way back to earlier versions is no repair.
+ * Whether a healthy instance has recovered from its failed restart. Either it uses the versions that it needs, or a new
+ * wrapper was started and has stayed up. The second case exists because a rollback can change the needed versions
+ * during that start. The wrapper's own fallback to the earlier versions does not count as a repair.
  */
 function isRepaired(instance: Instance, { failure }: Notes): boolean {
   const { wrapper } = instance;
@@ -284,7 +332,7 @@ function hasCurrentProcess(instance: Instance): boolean {
   return instance.wrapper?.processes.some((one) => !one.defect && areCurrent(instance, one.versions)) === true;
 }
 
-/** Whether the hub had heard of the fact when it last told this instance's agent what to do. */
+/** Whether the hub had already learned the fact when it last sent instructions to this instance's agent. */
 function knows({ host }: Instance, fact: Fact | undefined): boolean {
   return fact?.heardAtMs !== undefined && fact.heardAtMs < host.toldAsOfMs;
 }

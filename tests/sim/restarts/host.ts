@@ -1,4 +1,10 @@
-/** The token files and run files of a host, in memory. The agent's side is connected as in `adapters/wiring/token-part.ts`. */
+/**
+ * A simulated host for programs under `rollcall run` (the wrapper). It keeps the token files in memory, and runs the
+ * agent's real code for them, connected as in `adapters/wiring/token-part.ts`.
+ *
+ * The agent and the wrappers communicate through *claims*, which are small messages encoded as locks on a secret's *run
+ * file*. A wrapper's claims say, for example, which versions its processes use. Here, claims are plain lists.
+ */
 
 import type { AgentState } from '@rollcall/agent';
 import {
@@ -22,33 +28,36 @@ import { type ManagedFile, withManagedFiles } from './managed-files.ts';
 
 type Destination = NonNullable<NonNullable<Parameters<typeof createTokenFiles>[3]>['destination']>;
 
-/** A wrapper, as the kernel and the file system see it. */
+/** A process that has claims on run files: a wrapper or a job. */
 export interface Claimant {
   claimsOn(secret: string): readonly Claim[];
-  /** A token file or the agent's claims have changed. */
+  /** Called when a token file or the agent's claims have changed. */
   notice(): void;
 }
 
 const PATH = '/run/rollcall/';
-/** The agent looks four times a second. Here it skips the looks that follow no change, for at most this long. */
+/**
+ * The real agent polls the claims four times a second. The simulated agent skips polls while nothing has changed, for
+ * at most this long.
+ */
 const IDLE_MS = 30_000;
 
 export class Host {
   readonly machine: AgentMachine;
-  /** By secret. */
+  /** The content of the token files, by secret. */
   readonly files: Map<string, Tokens> = new Map();
-  /** Add them before the agent starts. */
+  /** The host's managed files (the user's own files, which the agent edits). Add them before the agent starts. */
   readonly managed: ManagedFile[] = [];
   readonly wrappers: Set<Claimant> = new Set();
-  /** Whether the agent has the settings of the token files and managed files. It reads them when it starts. */
+  /** Whether the agent is configured with the token files and managed files. A change applies at its next start. */
   isConnected = true;
-  /** When the agent sent the heartbeat whose response it now follows. */
+  /** When the agent sent the heartbeat whose response contains its current instructions. */
   toldAsOfMs = 0;
   readonly #world: World;
   readonly #configs: readonly TokenFileConfig[];
-  /** The agent's own, by path. */
+  /** The agent's own claims, by path. */
   readonly #claims = new Map<string, readonly Claim[]>();
-  /** By path: the agent's last look, unless it has written the file since. */
+  /** When the agent last read the claims, by path. Writing the token file removes the entry. */
   readonly #lookedAtMs = new Map<string, number>();
   readonly #writing = new Set<string>();
   #sentAtMs = 0;
@@ -73,19 +82,22 @@ export class Host {
     return this.machine.name;
   }
 
-  /** Locks end with their process. */
+  /** Returns all claims on the secret's run file. The agent's claims vanish while it is down, like real locks. */
   claimsOn(secret: string): Claim[] {
     const ofAgent = this.machine.state === undefined ? undefined : this.#claims.get(PATH + secret);
     return [...(ofAgent ?? []), ...[...this.wrappers].flatMap((wrapper) => wrapper.claimsOn(secret))];
   }
 
-  /** The agent has something new to see. */
+  /** Tells the agent's polling loop that something has changed, so that it polls soon. */
   notice(): void {
     this.#hasNews = true;
     this.#idle?.wake();
   }
 
-  /** Call with each heartbeat. Returns the time up to which the agent can have seen what happened to the programs. */
+  /**
+   * Records that the agent is sending a heartbeat, and must be called for each one. Returns the time up to which the
+   * agent can have observed the programs.
+   */
   noteHeartbeat(): number {
     this.#sentAtMs = this.#world.scheduler.nowMs;
     return Math.min(...this.#configs.map(({ path }) => this.#lookedAtMs.get(path) ?? 0));
@@ -160,6 +172,7 @@ export class Host {
     };
   }
 
+  /** Returns the destination through which the agent writes its token files into `files`. */
   #destination(): Destination {
     const revisions = new Map<string, number>();
     return {
@@ -190,7 +203,9 @@ export class Host {
     };
   }
 
-  /** Wrappers can read the new content before the agent knows that its write has ended. */
+  /**
+   * Writes a token file with random delays. Wrappers can read the new content before the agent's write has returned.
+   */
   async #write(secret: string, tokens: Tokens): Promise<void> {
     const { scheduler, dice } = this.#world;
     const park = (what: string): Promise<void> => scheduler.park(what, dice.below(dice.chance(0.1) ? 2_000 : 20));

@@ -1,6 +1,8 @@
 /**
- * Services under `rollcall run` whose secrets rotate, with slow, crashing and broken programs. Rollcall must keep to the
- * restart budget. Once the faults stop, every rotation must end and every program must have the current versions.
+ * The simulator's `restarts` scenario: secrets rotate for services that run under `rollcall run`, while their programs
+ * are slow, crash or are broken. Rollcall must respect each service's restart budget (the number of instances that may
+ * be unavailable at once), which `checks.ts` verifies. Once the faults stop, every rotation must finish, and every
+ * program must use the current versions. The scenarios for keys reuse `createSite`, `setUp` and `settle`.
  */
 
 import { acceptUnverified, createSecret, type Hub, showRotation } from '@rollcall/hub/parts';
@@ -22,11 +24,12 @@ import { hasEnded } from './overrides.ts';
 import { type Instance, isHealthy } from './services.ts';
 import { Site } from './site.ts';
 
-/** Includes the time of a script. */
+/** The length of the period with faults, including the time that a script takes. */
 const FAULTY_MS = 240_000;
 /** Time for the last faults to end, and for three rotations to restart six slow instances twice each. */
 const SETTLING_MS = 1_800_000;
 
+/** Runs the scenario for one seed: sets up the services, plays the script, rotates with faults, and then settles. */
 export function runRestarts(seed: string, initialHub: InitialHub, script: Script<Site>): Promise<RunResult> {
   const site = createSite(createDice(`${seed} restarts`), initialHub, script);
   return runIn(site.world, seed, async () => {
@@ -45,7 +48,7 @@ interface Size {
   readonly hubTimerLateMs?: number | undefined;
 }
 
-/** Without `size`, the seed chooses one. */
+/** Creates the world, hosts and services of a run, and starts nothing. Without `size`, the seed chooses the size. */
 export function createSite(dice: Dice, initialHub: InitialHub, script: Script, size?: Size): Site {
   const network = { lost: dice.pick([0, 0.03, 0.1]), late: dice.pick([0, 0.03]), doubled: 0 };
   const timing = {
@@ -69,6 +72,9 @@ export function createSite(dice: Dice, initialHub: InitialHub, script: Script, s
   return new Site(new World(dice, withScript(knobs, script), initialHub, tokens), secrets, size?.services);
 }
 
+/**
+ * Creates a token for all hosts. Accepts in advance that no service checks it, so that this does not stop rotations.
+ */
 async function createToken(hub: Hub, name: string): Promise<void> {
   await createSecret(hub, { name, usedBy: ['all'] }, operator);
   await acceptUnverified(
@@ -79,6 +85,9 @@ async function createToken(hub: Hub, name: string): Promise<void> {
   );
 }
 
+/**
+ * Starts the hub and the agents, creates each secret with `create`, and starts the programs. Returns once all are up.
+ */
 export async function setUp(site: Site, create: (hub: Hub, secret: string) => Promise<unknown>): Promise<void> {
   const { world, hosts, secrets, services, instances } = site;
   for (const { instances: own, ...service } of services) world.record(`${own.length} of ${JSON.stringify(service)}`);
@@ -94,6 +103,7 @@ export async function setUp(site: Site, create: (hub: Hub, secret: string) => Pr
   await runUntil(world, 'all programs are up', () => instances.every((one) => isSettled(world, one)));
 }
 
+/** Runs random rotations, operator commands and faults until `untilMs`. Each restart triggers additional faults. */
 async function rotateWithFaults(site: Site, untilMs: number): Promise<void> {
   const { world } = site;
   const { dice, scheduler } = world;
@@ -119,6 +129,10 @@ async function rotateWithFaults(site: Site, untilMs: number): Promise<void> {
   while (scheduler.nowMs < untilMs) await step(world, untilMs);
 }
 
+/**
+ * Stops the faults, repairs the programs, and waits until all rotations have finished and all programs are up with the
+ * current versions. Throws a `Violation` (`liveness`) if that takes longer than `SETTLING_MS`.
+ */
 export async function settle(site: Site): Promise<void> {
   const { world, instances } = site;
   const { scheduler } = world;
@@ -147,6 +161,7 @@ function isSettled({ snapshot }: World, instance: Instance): boolean {
   return isUp && wrapper.processes.every(({ versions }) => versions.join() === current);
 }
 
+/** Describes each program's versions and each unfinished rotation's blockers, for the message of a failed run. */
 async function describeStall({ world, instances }: Site): Promise<string> {
   const lines = instances.map(
     ({ name, wrapper }) => `${name} has ${wrapper?.processes.map(({ versions }) => versions)}`,

@@ -1,4 +1,8 @@
-/** The scripts of the scenario `restarts`. */
+/**
+ * The scripts of the simulator's `restarts` scenario, in which rotations restart programs under `rollcall run`. A
+ * script causes events that are rare in random runs. It fixes some settings (`knobs`) and `choices`, and then plays its
+ * `cues` in order. A cue repeats an action until an event has occurred or a condition is true.
+ */
 import type { Cue, Script } from '../scripts/script.ts';
 import { faultNames, injectFault } from './faults.ts';
 import { exclude, isRotating, repair, rollBack, type StartKind, start } from './operator.ts';
@@ -7,6 +11,7 @@ import type { Site } from './site.ts';
 
 const DEFECTS: readonly Defect[] = ['exits', 'crashes', 'hangs'];
 
+/** Returns a cue that starts a rotation of this kind for each of the secrets, and waits until all are running. */
 function begin(kind: StartKind, ...secrets: readonly string[]): Cue<Site> {
   return {
     until: (site) => secrets.every((secret) => isRotating(site, secret)),
@@ -16,7 +21,7 @@ function begin(kind: StartKind, ...secrets: readonly string[]): Cue<Site> {
   };
 }
 
-/** Each service gets its own defect, which shows only with the second version of `db`. */
+/** Gives each service a different defect, which appears only with version 2 of `db`. */
 const breakReleases: Cue<Site> = {
   act: ({ services }) => {
     for (const [index, { instances }] of services.entries())
@@ -30,7 +35,7 @@ const repairReleases: Cue<Site> = {
   },
 };
 
-/** The previous versions do not start either, so the wrapper of a restart exits. */
+/** Makes every start fail. A restart then cannot fall back to the previous versions, so its wrapper exits. */
 const breakEveryStart: Cue<Site> = {
   act: ({ instances }) => {
     for (const one of instances) one.defect = { kind: 'exits' };
@@ -54,7 +59,7 @@ const excludeFailedHost: Cue<Site> = {
   act: (site) => exclude(site, 'db', site.instances.find(hasFailed)?.host.name ?? 'agent-1'),
 };
 
-/** The fault hits the next instance that restarts. */
+/** Returns a cue that injects the named fault into the next instance that restarts. */
 function duringRestart(name: string): Cue<Site> {
   const restarting = ({ instances }: Site): Site['instances'] =>
     instances.filter(({ wrapper }) => wrapper?.state.step.name !== 'running');
@@ -78,7 +83,7 @@ export const restartScripts: readonly Script<Site>[] = [
   },
   {
     name: 'broken-releases',
-    // Every service is then on the first host that switches.
+    // With two hosts, every service has an instance on the first host that switches.
     knobs: { hosts: 2 },
     choices: { handovers: ['closes', 'holds', 'overlaps'], instances: 2 },
     cues: [

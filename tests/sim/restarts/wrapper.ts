@@ -1,4 +1,10 @@
-/** Runs the real supervisor of `rollcall run` as its adapter does, with fake processes. */
+/**
+ * A simulated `rollcall run` process (the wrapper), which starts a program and restarts it when its secrets change. The
+ * decisions come from the real supervisor, a state machine that turns events into actions. This file replaces the
+ * supervisor's adapter: it performs the actions on simulated processes, and feeds the resulting events back.
+ *
+ * The wrapper communicates with the agent through *claims*, small messages that are file locks in the real product.
+ */
 
 import { CLAIM_IDS, type Claim, readAgentAnswer, readOrder, toProgramClaims } from '@rollcall/core/internal/run';
 import type { Token } from '@rollcall/run/internal/credentials';
@@ -22,41 +28,51 @@ import type { World } from '../world.ts';
 import type { Claimant } from './host.ts';
 import { type Defect, type Instance, TIMEOUT_MS } from './services.ts';
 
+/** One simulated process of the program. */
 export interface Process {
+  /** The number by which the supervisor identifies this process. */
   readonly run: number;
   readonly tokens: readonly Token[];
-  /** The same, as it claims them. */
+  /** The versions of `tokens`, in the encoding that claims use (see `holdingOfToken`). */
   readonly versions: readonly number[];
   readonly defect: Defect | undefined;
-  /** `first`: someone has started the wrapper. `back`: the way back from a failed restart. */
+  /**
+   * Why the process was started. `first`: the wrapper itself has started. `switch`: a restart with new versions.
+   * `back`: a fallback to the previous versions after a failed restart.
+   */
   readonly purpose: 'first' | 'switch' | 'back';
   state: 'booting' | 'ready' | 'leaving';
 }
 
+/** Receives the events of a wrapper, for the checks and the simulated init system. */
 export interface Observer {
-  /** The wrapper begins a restart. Its actions follow. */
+  /** Called when the wrapper begins a restart, before it performs the restart's actions. */
   onRestart(instance: Instance): void;
   onStarted(instance: Instance, process: Process): void;
-  /** The wrapper has taken the traffic from a process that was ready, in order to replace it. */
+  /** Called when the wrapper has stopped sending requests to a process that was ready, in order to replace it. */
   onTaken(instance: Instance, process: Process): void;
   onEnded(instance: Instance, process: Process): void;
-  /** The wrapper has exited, or was killed. */
+  /** Called when the wrapper has exited or was killed. */
   onExit(instance: Instance, isFailure: boolean): void;
 }
 
 const POLL_MS = 200;
-/** The real wrapper looks every `POLL_MS`. This one does after a change, and otherwise only as its time limits need. */
+/**
+ * The real wrapper polls every `POLL_MS`. To save steps, the simulated wrapper polls after a change, and otherwise only
+ * at these intervals, which are short enough for its time limits.
+ */
 const IDLE_MS = { busy: 1_000, failed: 20_000, running: 120_000 } as const;
 const TERMINATED: Ending = { status: 143, signal: 'SIGTERM' };
 
+/** One wrapper process. Constructing it starts the program, and makes it the instance's `wrapper`. */
 export class Wrapper implements Claimant {
-  /** Those that are alive. */
+  /** The program's processes that are alive. */
   processes: readonly Process[] = [];
   state: SupervisorState;
   readonly #world: World;
   readonly #instance: Instance;
   readonly #observer: Observer;
-  /** Also stands for the process id. */
+  /** The id in this wrapper's claims. It also serves as the process id. */
   readonly #id: number;
   readonly #reencryption: OrderedReencryption | undefined;
   #claims = new Map<string, readonly Claim[]>();
@@ -90,17 +106,17 @@ export class Wrapper implements Claimant {
     this.#lookIn(this.#world.dice.between(1, POLL_MS));
   }
 
-  /** `systemctl stop` */
+  /** Sends SIGTERM to the wrapper, like `systemctl stop`. */
   stop(): void {
     this.#tell({ type: 'signaled', signal: 'SIGTERM' });
   }
 
-  /** The processes end by themselves. */
+  /** Makes all of the program's processes exit with status 1. */
   crash(): void {
     for (const process of this.processes) this.#end(process, { status: 1 });
   }
 
-  /** Ends the wrapper with all its processes and claims. */
+  /** Terminates the wrapper at once, which also removes all its processes and claims. */
   exit(isFailure: boolean): void {
     const { host } = this.#instance;
     this.#instance.wrapper = undefined;
@@ -114,12 +130,14 @@ export class Wrapper implements Claimant {
     return service.secrets.map((secret) => host.files.get(secret));
   }
 
+  /** Calls `act` after `ms`, unless this wrapper has exited by then. */
   #after(ms: number, what: string, act: () => void): void {
     this.#world.scheduler.after(ms, `${this.#instance.name} ${what}`, () => {
       if (this.#instance.wrapper === this) act();
     });
   }
 
+  /** Schedules a poll of the token files in `ms`, unless one is already scheduled by then. */
   #lookIn(ms: number): void {
     const atMs = this.#world.scheduler.nowMs + ms;
     if (atMs >= this.#nextPollAtMs) return;
@@ -132,6 +150,7 @@ export class Wrapper implements Claimant {
     });
   }
 
+  /** Passes on the agent's instruction to run the program's `--reencrypt` and `--verify` commands, if it has them. */
   #followOrder(): void {
     const { host, keyCommands } = this.#instance;
     if (keyCommands === undefined || this.state.step.name !== 'running') return;
@@ -139,6 +158,7 @@ export class Wrapper implements Claimant {
     void this.#reencryption?.follow(readOrder(host.claimsOn(keyCommands.secret), this.#id), hasTwoKeys);
   }
 
+  /** Passes an event to the supervisor, and applies the resulting state and actions. */
   #tell(event: SupervisorEvent): void {
     if (this.#instance.wrapper !== this) return;
     const next = supervise(this.state, this.#world.scheduler.nowMs, event);
@@ -163,6 +183,7 @@ export class Wrapper implements Claimant {
     for (const action of actions) this.#perform(action);
   }
 
+  /** Updates this wrapper's claims from its state, and notifies the agent if they have changed. */
   #claim(): void {
     const { state } = this;
     const entries = state.settings.secrets.map((secret, at): [string, Claim[]] => [
@@ -222,6 +243,7 @@ export class Wrapper implements Claimant {
     }
   }
 
+  /** Starts a process with the current versions, or those in `rollbackTo`, and plays out its defect if it has one. */
   #start(run: number, rollbackTo: readonly number[] | undefined): void {
     const { dice } = this.#world;
     const { service, defect: broken } = this.#instance;
@@ -246,7 +268,7 @@ export class Wrapper implements Claimant {
     });
   }
 
-  /** The process gets no more requests, and finishes those that it has. */
+  /** Stops sending requests to the process, and calls `then` once it has finished the requests in progress. */
   #leave(process: Process | undefined, then: () => void): void {
     const wasReady = process?.state === 'ready';
     if (process !== undefined) process.state = 'leaving';
