@@ -1,4 +1,8 @@
-/** The interface between the engine and whatever starts and stops a program, and a loop that runs one restart through it. */
+/**
+ * The interface between the restart engine and a supervisor such as systemd or Docker, and a loop that runs one restart
+ * through that interface. `state.ts` defines the engine's states and terms. A front is a small proxy that holds a
+ * program's requests while it restarts.
+ */
 import type { Clock } from '@rollcall/core/ports';
 import { advance, begin } from './advance.ts';
 import type { Goal, Outcome } from './goal.ts';
@@ -7,11 +11,17 @@ import type { Observation } from './observation.ts';
 import { IDLE, isActive, type Request, type RestartState } from './state.ts';
 import type { Timings } from './timings.ts';
 
-/** A driver makes no decisions. It runs the drain command, the check and the fronts according to the state that it gets. */
+/**
+ * Observes and controls one program for the engine. A driver makes no decisions. It runs the drain command and the
+ * check command, and instructs the fronts, according to the state that it is given.
+ */
 export interface Driver<Observed extends Observation = Observation> {
-  /** Resolves to the reason if the supervisor does not answer. */
+  /** Resolves to the program's current status, or to a text with the reason if the supervisor does not answer. */
   observe(state: RestartState<unknown>): Promise<Observed | string>;
-  /** Acts on the state that has followed the last observation. It need not wait until the supervisor has finished `request`. */
+  /**
+   * Acts on the state that resulted from the last observation, and sends `request` to the supervisor. It need not wait
+   * until the supervisor has finished the request.
+   */
   apply(state: RestartState<unknown>, request: Request | undefined): Promise<void>;
 }
 
@@ -23,8 +33,9 @@ export interface Run {
 }
 
 /**
- * Restarts a program whose files are already written, for an owner that waits for the result and undoes a failure itself.
- * Resolves to the outcome, or to the driver's reason if the supervisor does not answer. Rejects if the driver does.
+ * Restarts a program whose files are already written, and waits for the result. It never rolls back or retries, so the
+ * caller must undo a failure itself. Resolves to the outcome, or to the driver's reason if the supervisor does not
+ * answer. Rejects if the driver rejects.
  */
 export async function runRestart(
   { expected, drains = false }: { readonly expected: Expected; readonly drains?: boolean },
@@ -47,7 +58,7 @@ export async function runRestart(
       if (request === undefined) await clock.sleep(pollMs);
     }
   } finally {
-    // Fronts must not keep holding requests for an attempt that nobody follows.
+    // Fronts must not keep holding requests for an attempt that has been abandoned.
     if (isActive(state)) await driver.apply(IDLE, undefined);
   }
 }

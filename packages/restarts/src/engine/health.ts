@@ -1,6 +1,8 @@
 /**
- * The health test, which decides whether a restart has worked. A program is healthy once a new run listens where the last
- * one did, has a process, serves its front, passes its check, and has stayed up. The same applies to each tied unit.
+ * The health test, which decides whether a restart has worked. A program is healthy once a new run (a new execution of
+ * it) listens on the same addresses as the previous run, has a process, receives traffic from its front (the proxy that
+ * holds its requests), passes its check command, and has stayed up for a while. Each tied unit, which systemd restarts
+ * together with the program, must become ready too.
  */
 import { type Activity, hasProcess, NO_ACTIVITY, type Observation, type ProgramObservation } from './observation.ts';
 import type { Timings } from './timings.ts';
@@ -20,7 +22,10 @@ export interface Progress {
   readonly to?: string | undefined;
   /** Since when the new run and all tied units have been ready. */
   readonly readyAtMs?: number | undefined;
-  /** The runs of the tied units that this restart or a failed one has stopped. A stop of these runs is not an operator's. */
+  /**
+   * The runs of the tied units that this restart, or a failed one, has stopped. If such a run is still stopped, that is
+   * a failure, and not a stop by an operator.
+   */
   readonly stoppedRuns?: Readonly<Record<string, string>> | undefined;
 }
 
@@ -29,7 +34,7 @@ export type Health =
   | { readonly is: 'healthy'; readonly readyAtMs: number }
   /** Someone has stopped the program, or it has exited because it was idle. */
   | { readonly is: 'stopped' }
-  /** `cause` completes the sentence "The program ...". `tiedUnit` is set if that unit has failed instead. */
+  /** `cause` completes the sentence "The program ...". `tiedUnit` is set if that unit failed, not the program. */
   | { readonly is: 'failed'; readonly cause: string; readonly tiedUnit?: string; readonly of?: 'check' };
 
 /** The cause if the supervisor has refused a start, for example because a unit file is broken. */
@@ -46,17 +51,17 @@ export function expectedFrom({ activity = NO_ACTIVITY, tied = {} }: Observation)
   return { activity, tied: Object.fromEntries(running.map(([unit, one]) => [unit, one.activity ?? NO_ACTIVITY])) };
 }
 
-/** Returns the result of the health test at one observation. Pass the fields of a pending result into the next call. */
+/** Returns the result of the health test at one observation. If it is pending, pass its fields to the next call. */
 export function testHealth(progress: Progress, expected: Expected, observation: Observation, timings: Timings): Health {
   const { facts, nowMs } = observation;
-  const own = testReadiness(progress.from, expected.activity, observation, timings);
-  if (own.is === 'failed' || own.is === 'stopped') return own;
+  const ownReadiness = testReadiness(progress.from, expected.activity, observation, timings);
+  if (ownReadiness.is === 'failed' || ownReadiness.is === 'stopped') return ownReadiness;
   const to = isNewRun(progress.from, observation) ? facts.invocation : progress.to;
   const earlierReadyAtMs = to === progress.to ? progress.readyAtMs : undefined;
-  if (own.is === 'changing') return { is: 'pending', to, readyAtMs: earlierReadyAtMs };
+  if (ownReadiness.is === 'changing') return { is: 'pending', to, readyAtMs: earlierReadyAtMs };
   const tied = testTiedUnits(progress, expected, observation, timings);
   if (tied.is === 'failed') return tied;
-  if (own.is !== 'ready' || tied.is !== 'ready') return { is: 'pending', to, readyAtMs: undefined };
+  if (ownReadiness.is !== 'ready' || tied.is !== 'ready') return { is: 'pending', to, readyAtMs: undefined };
 
   const readyAtMs = earlierReadyAtMs ?? nowMs;
   const showsReadiness = expected.activity.addresses.length > 0 || facts.isHealthy === true;
@@ -64,7 +69,10 @@ export function testHealth(progress: Progress, expected: Expected, observation: 
   return verdict ?? { is: 'pending', to, readyAtMs };
 }
 
-/** Returns the result for a run that has been ready since `readyAtMs`, or `undefined` while the test continues. */
+/**
+ * Tests whether a run that has been ready since `readyAtMs` has stayed up for `stayUpMs` and passed its check command.
+ * Returns `undefined` while the test continues.
+ */
 export function testStay(
   readyAtMs: number,
   stayUpMs: number,
@@ -74,15 +82,16 @@ export function testStay(
   return check?.is !== 'running' && nowMs - readyAtMs >= stayUpMs ? { is: 'healthy', readyAtMs } : undefined;
 }
 
-/** Returns whether the supervisor reports another run than `from`. */
+/** Returns whether the supervisor reports a run other than `from`. */
 export function isNewRun(from: string, { facts }: ProgramObservation): boolean {
   return facts.invocation !== '' && facts.invocation !== from;
 }
 
-/** Returns what the program lacks of its expected activity, or `undefined` if it lacks nothing. */
+/** Returns a phrase that describes a missing process or listening address, or `undefined` if nothing is missing. */
 export function findMissingActivity(expected: Activity, actual: Activity | undefined): string | undefined {
   if (expected.hasProcesses && actual?.hasProcesses !== true) return 'has no running process';
-  // A fixed port in the kernel's range looks like a random one. Only the number of those ports stays the same.
+  // A fixed port in the kernel's ephemeral range cannot be told from a random one, which differs in each run. So for
+  // ports in that range, only their number is compared.
   const { first = Number.POSITIVE_INFINITY, count = 0 } = expected.ephemeral ?? {};
   const hasAsManyEphemeral = (actual?.ephemeral?.count ?? 0) >= count;
   const isReplaced = (address: string): boolean => hasAsManyEphemeral && portOf(address) >= first;
@@ -97,6 +106,7 @@ export function portOf(address: string): number {
   return Number(address.split(':').at(-1));
 }
 
+/** Returns whether a run other than `from` is ready, may still become ready, has failed, or was stopped. */
 function testReadiness(from: string, expected: Activity, program: ProgramObservation, timings: Timings): Readiness {
   const { facts, activity, ending, front } = program;
   const isNew = isNewRun(from, program);
@@ -116,10 +126,11 @@ function testReadiness(from: string, expected: Activity, program: ProgramObserva
   if (isServed && front?.isWorse) return { is: 'failed', cause: 'answered 401 or 403' };
   const missing = findMissingActivity(expected, activity) ?? (isServed ? undefined : 'did not answer in time');
   if (missing === undefined) return { is: 'ready' };
-  const isHopeless = facts.runningForMs >= timings.readyWithinMs || activity?.hasProcesses === false;
-  return isHopeless ? { is: 'failed', cause: missing } : { is: 'unready' };
+  const cannotBecomeReady = facts.runningForMs >= timings.readyWithinMs || activity?.hasProcesses === false;
+  return cannotBecomeReady ? { is: 'failed', cause: missing } : { is: 'unready' };
 }
 
+/** Returns the first failure of a tied unit, else `unready` while any of them is not ready yet, else `ready`. */
 function testTiedUnits(progress: Progress, expected: Expected, observation: Observation, timings: Timings): Readiness {
   let result: Readiness = { is: 'ready' };
   for (const [unit, activity] of Object.entries(expected.tied ?? {})) {
@@ -132,8 +143,10 @@ function testTiedUnits(progress: Progress, expected: Expected, observation: Obse
 }
 
 /**
- * A tied unit passes with any run, because systemd may have had no reason to restart it. It also passes if an operator has
- * stopped or removed it, or if it is a task without a port that has finished.
+ * Returns the readiness of one tied unit. Any run of it can be ready, not only a new one, because systemd may have had
+ * no reason to restart it. The result is `stopped`, which does not fail the restart, if an operator has stopped or
+ * removed the unit, or if it is a task without a port that has finished. The unit fails if the restart itself stopped
+ * it (`stoppedRun`), and it has not started again.
  */
 export function testTiedUnit(
   stoppedRun: string | undefined,

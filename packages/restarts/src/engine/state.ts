@@ -1,6 +1,14 @@
 /**
- * The states of a restart. docs/ARCHITECTURE.md has the diagram of their transitions. A state is plain data, so its owner
- * can store it. `Versions` is whatever the owner needs to know about the versions of the program's secrets.
+ * The states of the restart engine, which restarts a program so that it loads a new version of its secrets. An attempt
+ * runs through the steps `draining`, `holding`, `stopping` (only if needed), `writing`, and then either `reloading`, or
+ * `restarting` and `verifying`. If it fails, a rollback runs through the steps again with the previous versions.
+ * docs/ARCHITECTURE.md has the diagram of the transitions.
+ * - The owner is the code that uses the engine. It writes the files, and can store a state, which is plain data.
+ * - The supervisor is what starts and stops the program, such as systemd or Docker.
+ * - A run is one execution of the program, identified by the supervisor's invocation id.
+ * - A tied unit is another unit that systemd restarts together with the program.
+ * - A front is a small proxy that holds the program's requests while it restarts.
+ * - `Versions` is whatever the owner needs to know about the versions of the program's secrets.
  */
 import type { Expected } from './health.ts';
 import { RETRY_MS } from './timings.ts';
@@ -10,20 +18,26 @@ export type RestartState<Versions> =
   | (Step<Versions> & { readonly attempt: Attempt<Versions> })
   /** An attempt has failed. The program goes through the steps again, with the versions of its baseline. */
   | { readonly name: 'rollingBack'; readonly step: Step<Versions>; readonly attempt: Rollback<Versions> }
-  /** Lasts until a retry succeeds, or the owner sees that the program has been repaired or stopped. */
+  /**
+   * The attempt has failed. This state lasts until a retry succeeds, or until the owner sees that the program was
+   * repaired or stopped.
+   */
   | { readonly name: 'failed'; readonly baseline: Baseline<Versions>; readonly failure: Failure };
 
 export type Step<Versions> =
-  /** The drain command waits for running jobs. `urgentSinceMs` is when a deadline passed. */
+  /** The operator's drain command waits for running jobs. `urgentSinceMs` is when a rotation's deadline passed. */
   | { readonly name: 'draining'; readonly urgentSinceMs?: number | undefined }
-  /** Fronts hold new requests, and wait for the running ones. A `drained` program may be out of service, so a start must follow. */
+  /**
+   * Fronts hold new requests, and wait for the running ones. A `drained` program may be out of service, so the attempt
+   * must go on to start it.
+   */
   | { readonly name: 'holding'; readonly program: 'serving' | 'drained' }
   /** The program stops before its files change, because it overwrites them when it stops. */
   | ({ readonly name: 'stopping' } & Requested)
   /** The owner writes the files. */
   | { readonly name: 'writing'; readonly program: 'serving' | 'drained' }
   | ({ readonly name: 'writing'; readonly program: 'stopped' } & Requested)
-  /** The program reloads. `readyAtMs` is when it showed that it has loaded `written`. */
+  /** The program reloads. `readyAtMs` is when it showed that it has loaded the versions in `written`. */
   | ({ readonly name: 'reloading'; readonly written: Versions; readonly readyAtMs?: number | undefined } & Requested)
   /** The supervisor is replacing the run, and the health test of the new run has not begun. */
   | ({ readonly name: 'restarting'; readonly written: Versions; readonly request: StartRequest } & Requested)
@@ -35,9 +49,9 @@ export type Step<Versions> =
       readonly readyAtMs?: number | undefined;
     } & Requested);
 
-/** The last request to the supervisor. */
+/** Describes the last request that was sent to the supervisor. */
 export interface Requested {
-  /** The run that was current at that time, and that of each tied unit. */
+  /** The run that was current at the time of the request. `tiedFrom` contains the same for each tied unit. */
   readonly from: string;
   readonly tiedFrom?: Readonly<Record<string, string>> | undefined;
   readonly askedAtMs: number;
@@ -46,16 +60,20 @@ export interface Requested {
 }
 
 /**
- * `try-restart` leaves a program alone that someone has just stopped. `restart` also starts a stopped program, and `start`
- * does only that. Both also start the tied units of the baseline.
+ * A request that starts a new run. `try-restart` restarts only a running program, and so leaves one alone that an
+ * operator has just stopped. `restart` also starts a stopped program, and `start` only starts a stopped one. `restart`
+ * and `start` also start the tied units of the baseline.
  */
 export type StartRequest = 'try-restart' | 'restart' | 'start';
 export type Request = StartRequest | 'reload' | 'stop';
 
-/** `reload` falls back to a restart unless the owner can prove a reload. `stopFirst` writes the files while the program is stopped. */
+/**
+ * How an attempt makes the program load its files. `reload` falls back to a restart unless the owner can prove what a
+ * reload has loaded. `stopFirst` writes the files while the program is stopped.
+ */
 export type Method = 'reload' | 'restart' | 'stopFirst';
 
-/** What worked before the first attempt. */
+/** The state that worked before the first attempt: the versions to roll back to, and what a healthy run looks like. */
 export interface Baseline<Versions> extends Expected {
   readonly versions: Versions;
 }
@@ -71,21 +89,23 @@ export type Rollback<Versions> = Attempt<Versions> & { readonly failure: Failure
 
 export interface Failure {
   /**
-   * What has failed. `start`: the supervisor has refused to start a program that the attempt had stopped.
-   * `heldPort`: no version has started while a front held the port, so the retry closes the port.
+   * What has failed. `start` means that the supervisor refused to start a program that the attempt had stopped.
+   * `heldPort` means that neither the new nor the previous version started while a front kept the port open, so the
+   * retry closes the port.
    */
   readonly of: 'drain' | 'reload' | 'restart' | 'start' | 'check' | 'heldPort';
   readonly cause: string;
   /** The tied unit that has failed, if the program itself has started. */
   readonly tiedUnit?: string | undefined;
   /**
-   * What the failure has left behind. With `down`, an inactive program is not one that an operator has stopped.
-   * With `misconfigured`, the program still runs, but its reload fails, so it would not survive a restart.
+   * The condition of the program after the failure. With `down`, an inactive program must not be mistaken for one that
+   * an operator has stopped. With `misconfigured`, the program still runs, but its reload fails, so it would not
+   * survive a restart.
    */
   readonly program: 'down' | 'running' | 'misconfigured';
-  /** The run that the last failed step has left behind. If it stays up, that does not mean that someone has repaired the program. */
+  /** The run that the last failed step left behind. If this run stays up, that does not count as a repair. */
   readonly run?: string | undefined;
-  /** Identifies the versions that the attempt wanted, and counts the failures with those. */
+  /** Identifies the versions that the attempt tried to load. `count` is the number of failures with this target. */
   readonly target: string;
   readonly count: number;
   readonly retryAtMs: number;
@@ -106,7 +126,7 @@ export function withStep<Versions>(state: ActiveState<Versions>, step: Step<Vers
   return state.name === 'rollingBack' ? { ...state, step } : { ...step, attempt: state.attempt };
 }
 
-/** Returns the state with another method for the rest of its attempt or rollback, if one is given. */
+/** Returns the state with another method for the rest of its attempt or rollback, or unchanged if none is given. */
 export function withMethod<Versions>(state: ActiveState<Versions>, method: Method | undefined): ActiveState<Versions> {
   return method === undefined ? state : ({ ...state, attempt: { ...state.attempt, method } } as ActiveState<Versions>);
 }
@@ -134,21 +154,28 @@ export function baselineOf<Versions>(state: RestartState<Versions>): Baseline<Ve
   return isActive(state) ? state.attempt.baseline : state.name === 'failed' ? state.baseline : undefined;
 }
 
-/** Returns whether the engine or the drain command may have stopped the program, and no start has been requested since. */
+/** Returns whether the engine or the drain command may have stopped the program, with no start requested since. */
 export function isStoppedByEngine<Versions>(state: RestartState<Versions>): boolean {
   const step = stepOf(state);
   if (step === undefined) return false;
   return step.name === 'draining' || step.name === 'stopping' || ('program' in step && step.program !== 'serving');
 }
 
-/** Returns the state without its attempt if that has not affected the program yet. Returns any other state unchanged. */
+/**
+ * Cancels an attempt that has not affected the program yet, and returns the state before it: `idle`, or `failed` if the
+ * attempt was a retry. Returns any other state unchanged.
+ */
 export function cancel<Versions>(state: RestartState<Versions>): RestartState<Versions> {
   if ((state.name !== 'holding' && state.name !== 'writing') || state.program !== 'serving') return state;
   const { baseline, failure } = state.attempt;
   return failure === undefined ? IDLE : { name: 'failed', baseline, failure };
 }
 
-/** Returns the state with which a new process continues a stored one. Monotonic times do not outlast a process. */
+/**
+ * Returns the state with which a new process continues a stored one, after a crash of the owner or a boot of the
+ * machine. An attempt that has not affected the program is canceled. All times are reset, because monotonic times are
+ * valid only within one process.
+ */
 export function resume<Versions>(
   stored: RestartState<Versions>,
   interruptedBy: 'crash' | 'boot',
@@ -175,13 +202,14 @@ export function resume<Versions>(
   return { name: 'rollingBack', step, attempt: { ...state.attempt, failure } };
 }
 
+/** Returns the step with its times reset, and with a note that its request to the supervisor may have been lost. */
 function resumeStep<Versions>(step: Step<Versions>, cause: 'crash' | 'boot', nowMs: number): Step<Versions> {
   if (step.name === 'draining') return { name: 'draining' };
   if (!('from' in step)) return step;
   const interruptedBy = step.interruptedBy === 'boot' ? 'boot' : cause;
   const requested: Requested = { from: step.from, tiedFrom: step.tiedFrom, askedAtMs: nowMs, interruptedBy };
   if (step.name !== 'reloading' && step.name !== 'verifying') return { ...step, ...requested };
-  // After a boot, the program's first run stands for the unfinished restart.
+  // After a boot, the program's first run counts as the result of the unfinished restart.
   if (cause === 'boot') return { name: 'restarting', request: 'try-restart', written: step.written, ...requested };
   return { ...step, askedAtMs: nowMs, readyAtMs: undefined };
 }

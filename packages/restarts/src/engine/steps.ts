@@ -1,4 +1,15 @@
-/** Decides when each step of a restart is complete, and which step follows. An attempt and its rollback use the same steps. */
+/**
+ * Decides when each step of a restart is complete, and which step follows. `advance.ts` calls `runStep` with each
+ * observation of the program. An attempt and its rollback use the same steps:
+ * 1. `draining`: wait for the operator's drain command, if there is one.
+ * 2. `holding`: wait until the fronts (proxies for the program's ports) hold new requests, and running ones finish.
+ * 3. `stopping`: stop the program, only if it would overwrite its files when it stops.
+ * 4. `writing`: wait until the owner has written the files.
+ * 5. `reloading`, or `restarting` and `verifying`: load the new version, and test the program's health.
+ *
+ * `goal.isUrgent` means that a rotation's deadline has passed. Loading the new version then matters more than keeping
+ * the program up. `state.ts` defines the other terms.
+ */
 import type { Goal, Trait } from './goal.ts';
 import { isNewRun, NOT_STARTED, testHealth, testStay } from './health.ts';
 import { hasProcess, type Observation, type ProgramObservation } from './observation.ts';
@@ -30,7 +41,7 @@ export const URGENT_DRAIN_MS = 10_000;
 export const WRITTEN_WITHIN_MS = 30_000;
 const RELOAD_FAILED = 'failed to reload, so check its configuration';
 
-/** Returns what follows from one observation during `step`. */
+/** Returns the result of one observation during `step`: keep waiting, begin another step, or finish the attempt. */
 export function runStep<Versions>(step: Step<Versions>, context: Context<Versions>): StepResult<Versions> {
   switch (step.name) {
     case 'draining':
@@ -50,7 +61,10 @@ export function runStep<Versions>(step: Step<Versions>, context: Context<Version
   }
 }
 
-/** Returns whether the program's front holds requests during this attempt. */
+/**
+ * Returns whether the program's front holds requests during this attempt. It does not if the program is known, or
+ * suspected after `failure`, to start only while its port is closed.
+ */
 export function holdsRequests(failure: Failure | undefined, needsClosedPort: boolean | undefined): boolean {
   return needsClosedPort !== true && failure?.of !== 'heldPort';
 }
@@ -62,7 +76,8 @@ function drain<Versions>(step: StepNamed<Versions, 'draining'>, context: Context
   const urgentSinceMs = goal.isUrgent ? (step.urgentSinceMs ?? nowMs) : undefined;
   const isOverdue = urgentSinceMs !== undefined && nowMs - urgentSinceMs >= URGENT_DRAIN_MS;
   if (result?.is === 'running' && !isOverdue) return { is: 'waiting', step: { name: 'draining', urgentSinceMs } };
-  // A failed command may have stopped the program. Only the restart brings it back then.
+  // A failed drain command may have stopped the program. In that case continue, because only the restart starts it
+  // again.
   if (result?.is === 'failed' && !goal.isUrgent && hasProcess(facts))
     return { is: 'failed', of: 'drain', cause: `was not restarted, because its drain command ${result.cause}` };
   return { is: 'next', step: { name: 'holding', program: 'drained' } };
@@ -82,7 +97,7 @@ function hold<Versions>(step: StepNamed<Versions, 'holding'>, context: Context<V
 function stop<Versions>(step: StepNamed<Versions, 'stopping'>, context: Context<Versions>): StepResult<Versions> {
   const { facts, nowMs } = context.observation;
   if (facts.isQueued || facts.state === 'stopping') return { is: 'waiting', step };
-  if (step.interruptedBy !== undefined && hasProcess(facts)) return followRunningProgram(step, context);
+  if (step.interruptedBy !== undefined && hasProcess(facts)) return handleRunningProgram(step, context);
   // If the program has refused to stop or has started again, the start that follows becomes a restart.
   const requested = { from: step.from, tiedFrom: step.tiedFrom, askedAtMs: nowMs };
   return { is: 'waiting', step: { name: 'writing', program: 'stopped', ...requested } };
@@ -105,6 +120,7 @@ function write<Versions>(
   return requestStart(attempt.failure === undefined ? 'try-restart' : 'restart', context);
 }
 
+/** Waits for the files of a stopped program, for at most `WRITTEN_WITHIN_MS`, and then requests its start. */
 function writeWhileStopped<Versions>(
   step: Step<Versions> & Requested,
   context: Context<Versions>,
@@ -112,7 +128,7 @@ function writeWhileStopped<Versions>(
   const { observation, goal } = context;
   // If someone has started the program meanwhile, its front may serve it again.
   const isServedAgain = step.interruptedBy !== undefined || !areRequestsHeld(context);
-  if (isServedAgain && hasProcess(observation.facts)) return followRunningProgram(step, context);
+  if (isServedAgain && hasProcess(observation.facts)) return handleRunningProgram(step, context);
   const isOverdue = observation.nowMs - step.askedAtMs >= WRITTEN_WITHIN_MS;
   if (!isOverdue && !goal.isWritten(rollbackVersions(context), true)) return { is: 'waiting', step };
   if (hasProcess(observation.facts)) return requestStart('restart', context);
@@ -120,10 +136,12 @@ function writeWhileStopped<Versions>(
 }
 
 /**
- * Continues with a program that runs although it should be stopped, and whose front may serve it again. A new run is verified
- * as it is, so that held requests do not wait for yet another stop. If it lacks a version, its owner begins another attempt.
+ * Handles a program that is running although it should be stopped, and whose front may be serving it again. A new run
+ * is verified as it is, so that held requests do not wait for yet another stop. If that run lacks a version, the owner
+ * begins another attempt. If it is the old run, or after a deadline, or in a rollback, the steps start again from
+ * `holding`.
  */
-function followRunningProgram<Versions>(
+function handleRunningProgram<Versions>(
   { from, tiedFrom }: Requested,
   context: Context<Versions>,
 ): StepResult<Versions> {
@@ -137,14 +155,14 @@ function reload<Versions>(step: StepNamed<Versions, 'reloading'>, context: Conte
   const { observation, goal, isRollback } = context;
   const { facts, front, nowMs } = observation;
   if (facts.invocation !== step.from || facts.state === 'stopping' || !hasProcess(facts))
-    return followExitAtReload(step, context);
+    return handleExitAtReload(step, context);
   if (facts.isQueued) return { is: 'waiting', step };
   // A rollback only has to show that the run still uses the previous version.
   if (facts.hasReloadFailed && !isRollback && !goal.isUrgent)
     return { is: 'failed', of: 'reload', cause: RELOAD_FAILED };
   if (goal.reload?.hasLoaded(step.written) !== true) {
     const isOverdue = nowMs - step.askedAtMs > goal.timings.reloadedWithinMs;
-    return isOverdue ? followIneffectiveReload(context) : { is: 'waiting', step };
+    return isOverdue ? handleIneffectiveReload(context) : { is: 'waiting', step };
   }
   if (front?.isWorse) return { is: 'failed', of: 'restart', cause: 'answered 401 or 403' };
   const { readyAtMs = nowMs, written } = step;
@@ -154,8 +172,11 @@ function reload<Versions>(step: StepNamed<Versions, 'reloading'>, context: Conte
   return { is: 'healthy', method: 'reload', written, tookMs: Math.ceil(readyAtMs - step.askedAtMs) };
 }
 
-/** Some units have an `ExecReload` whose signal terminates their program, as Debian's node_exporter does. */
-function followExitAtReload<Versions>(
+/**
+ * Handles a program that exits during a reload, by continuing as a restart. Some units have an `ExecReload` whose
+ * signal terminates their program, as Debian's node_exporter does.
+ */
+function handleExitAtReload<Versions>(
   { from, tiedFrom, askedAtMs, written }: StepNamed<Versions, 'reloading'>,
   { observation }: Context<Versions>,
 ): StepResult<Versions> {
@@ -167,12 +188,16 @@ function followExitAtReload<Versions>(
   return staysDown ? { is: 'waiting', step, request: 'restart', learned } : { is: 'next', step, learned };
 }
 
-/** The plan of every connection that reloads says that a restart follows a reload without an effect. */
-function followIneffectiveReload<Versions>(context: Context<Versions>): StepResult<Versions> {
+/**
+ * Handles a reload that has not loaded the new version in time, normally by restarting the program instead. Operators
+ * expect this, because the plan that is shown when they connect a unit says so.
+ */
+function handleIneffectiveReload<Versions>(context: Context<Versions>): StepResult<Versions> {
   const { observation, goal, isRollback } = context;
   const restartInstead = { is: 'next', step: { name: 'holding', program: 'serving' }, method: 'restart' } as const;
   if (isRollback || observation.facts.hasReloadFailed) return restartInstead;
-  // A run that used to follow reloads probably has a broken configuration now, and would not survive a restart.
+  // If reloads worked for this run before, its configuration is probably broken now, and it would not survive a
+  // restart.
   if (goal.reload?.hasWorked && !goal.isUrgent)
     return {
       is: 'failed',
@@ -182,6 +207,7 @@ function followIneffectiveReload<Versions>(context: Context<Versions>): StepResu
   return { ...restartInstead, learned: 'ignoresReload' };
 }
 
+/** Repeats a request that an interruption may have lost, and otherwise runs the health test. */
 function restart<Versions>(step: StepNamed<Versions, 'restarting'>, context: Context<Versions>): StepResult<Versions> {
   const { observation } = context;
   const { facts, nowMs } = observation;
@@ -195,14 +221,17 @@ function restart<Versions>(step: StepNamed<Versions, 'restarting'>, context: Con
   return isDisabled ? { is: 'stopped' } : verify(step, context);
 }
 
-/** Returns the request to repeat after an interruption. The owner stores each state before it sends the request. */
+/**
+ * Returns the request to repeat after a crash or boot, or `undefined` if there is none. A request can be lost because
+ * the owner stores each state before it sends the request.
+ */
 function findLostRequest<Versions>(
   { interruptedBy, request, from }: StepNamed<Versions, 'restarting'>,
   { attempt, observation }: Context<Versions>,
 ): StartRequest | undefined {
   const { facts } = observation;
   if (interruptedBy === undefined) return undefined;
-  // Docker takes a container whose restart a boot has interrupted for one that an operator has stopped.
+  // If a boot interrupts the restart of a container, Docker treats the container as stopped by an operator.
   if (interruptedBy === 'boot') return facts.hasContainers && !hasProcess(facts) ? 'restart' : undefined;
   const hasBegun = facts.isQueued || isNewRun(from, observation);
   if (!hasBegun) return request !== 'start' && isStoppedByOperator(observation) ? undefined : request;
@@ -210,6 +239,7 @@ function findLostRequest<Versions>(
   return startsTiedUnits ? 'start' : undefined;
 }
 
+/** Runs the health test on the new run. Even a healthy run fails if it has damaged one of its files. */
 function verify<Versions>(
   step: StepNamed<Versions, 'restarting' | 'verifying'>,
   { attempt, observation, goal }: Context<Versions>,
@@ -230,7 +260,10 @@ function verify<Versions>(
   return { is: 'waiting', step: { name: 'verifying', from, tiedFrom, askedAtMs, written, to, readyAtMs } };
 }
 
-/** Without a new run, the last stop is the one that preceded the request to start, and not that of an operator. */
+/**
+ * Returns whether the supervisor has refused to start a stopped program. If there is no new run, the last stop is the
+ * one that preceded the request to start, and not a stop by an operator.
+ */
 function isStartRefused<Versions>(
   step: StepNamed<Versions, 'restarting' | 'verifying'>,
   observation: Observation,
@@ -247,6 +280,7 @@ function requestStart<Versions>(
   return { is: 'waiting', step: { name: 'restarting', request, written: goal.written, ...requested }, request };
 }
 
+/** Returns the current runs and time, to be recorded with a request to the supervisor. */
 function requestNow({ facts, tied, nowMs }: Observation): Requested {
   const tiedRuns = Object.entries(tied ?? {}).map(([unit, program]) => [unit, program.facts.invocation] as const);
   const tiedFrom = tiedRuns.length > 0 ? Object.fromEntries(tiedRuns) : undefined;
@@ -257,7 +291,10 @@ function rollbackVersions<Versions>({ attempt, isRollback }: Context<Versions>):
   return isRollback ? attempt.baseline.versions : undefined;
 }
 
-/** A program whose reload has failed probably has a broken configuration, so only a deadline may restart it. */
+/**
+ * Returns whether the program must not be stopped or restarted, because its reload has failed and its configuration is
+ * probably broken. Only a deadline overrides this.
+ */
 function mustKeepRunning<Versions>(context: Context<Versions>): boolean {
   const { attempt, isRollback, observation, goal } = context;
   const { facts } = observation;
@@ -280,7 +317,10 @@ function isStoppedByOperator({ facts, ending }: Observation): boolean {
   return !hasProcess(facts) && !facts.isQueued && ending?.wasStopped === true;
 }
 
-/** A front that does not answer has no requests to wait for, unless it has yet to start. */
+/**
+ * Returns whether the fronts of the program and of its tied units hold new requests and have no running ones. A front
+ * that does not answer has no requests to wait for, unless it has yet to start.
+ */
 function areRequestsHeld<Versions>({ attempt, observation, goal }: Context<Versions>): boolean {
   const isHeld = ({ front, facts }: ProgramObservation): boolean =>
     front === undefined || front.drained === facts.invocation;

@@ -270,7 +270,7 @@ describe('a drain command', () => {
     expect(stopped.pass(20)).toBe('write 2,start');
   });
 
-  it('that has failed is followed by a restart after a rollback, because it may have paused the program', () => {
+  it('is followed by a restart after it fails and the rotation rolls back, because it may have paused the program', () => {
     const host = hostWith({ drain: FAILED });
     host.pass(30, { wanted: 2 });
     expect([host.pass(30, { wanted: 1 }), host.cause]).toEqual(['', expect.stringContaining('drain command')]);
@@ -302,7 +302,7 @@ describe('a drain command', () => {
     expect(host.pass(URGENT_DRAIN_MS / 1_000 + 2, { isUrgent: true })).toBe('write 2,restart');
   });
 
-  it('is awaited again once the daemon has left the version that the deadline has ended', () => {
+  it('is awaited again once the daemon no longer uses the version whose deadline has passed', () => {
     const host = hostWith({ drain: SUCCEEDED, check: () => FAILED });
     expect(host.pass(20, { wanted: 2, accepted: [2], isUrgent: true })).toBe('write 2,restart');
     host.drain = RUNNING;
@@ -322,7 +322,7 @@ it('keeps verifying while the check runs, and rolls back if it fails', () => {
   expect([host.pass(30, { wanted: 3 }), host.cause]).toEqual(['write 3,restart', undefined]);
 });
 
-it('does not take a new run that listens nowhere for a repair', () => {
+it('stays failed while a new run does not listen on its port', () => {
   const host = hostWith({ failsWith: 2 });
   host.pass(10, { wanted: 2, accepted: [2] });
   host.hangs = true;

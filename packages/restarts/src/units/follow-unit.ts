@@ -1,6 +1,15 @@
 /**
- * Decides when a connected unit restarts, and runs the engine for it. A unit restarts in its slot if it has not loaded the
- * wanted version of a file. `track-run.ts` infers what it has loaded, and `track-failure.ts` follows it between restarts.
+ * Decides when a connected unit restarts, and runs the restart engine for it. A connected unit is a systemd service or
+ * Compose service that the agent restarts after it has changed the secrets in the unit's files. The agent calls
+ * `followUnit` with each observation of the unit.
+ *
+ * A unit restarts if it has not loaded the wanted version of a file, and the hub has granted it a restart slot
+ * (`hasTurn`). After a rotation's deadline, it needs no slot. `track-run.ts` infers what the unit has loaded, and
+ * `track-failure.ts` tracks failures between restarts.
+ *
+ * A "holding" is a number for the version, or pair of versions, in a file. A tied unit is one that systemd restarts
+ * together with this unit. A repair is the agent's rewrite of a file that something else has changed. In a cutover, all
+ * hosts switch to the new version at the same moment.
  */
 import { advance, begin } from '../engine/advance.ts';
 import type { Outcome, Transition } from '../engine/goal.ts';
@@ -41,15 +50,15 @@ import type { UnitInput } from './unit-observation.ts';
 
 export interface UnitStep {
   readonly memory: UnitMemory;
-  /** The holdings that its files must get before it can restart. */
+  /** The versions (holdings) that the agent must write to the unit's files before the unit can restart. */
   readonly awaits?: ByFile<number> | undefined;
-  /** `renew` gives a stopped container its new settings. */
+  /** The request to send to systemd or Docker. `renew` recreates a stopped container with its new settings. */
   readonly request?: Request | 'renew' | undefined;
 }
 
 const HOUR_MS = 3_600_000;
 
-/** Returns the memory after one observation, and what the agent must do next. */
+/** Returns the updated memory of a unit after one observation, and what the agent must do next. Jobs never restart. */
 export function followUnit(last: UnitMemory, input: UnitInput): UnitStep {
   const tracked = trackGroup(forgetOldRestarts(last, trackRun(last, input), input), input);
   const memory = trackTrials(tracked, input.trials);
@@ -60,30 +69,37 @@ export function followUnit(last: UnitMemory, input: UnitInput): UnitStep {
     return isActive(step.memory.state) ? step : beginIfDue(step.memory, input);
   }
   // An attempt that has not affected the program yet continues only while the restart is due.
-  const atRest = trackFailure(last, { ...memory, state: canceled }, input);
-  const continues = isActive(memory.state) && isRestartDue(atRest, input) && !lacksDrain(memory, input);
-  return continues ? runEngine(memory, input) : beginIfDue(atRest, input);
+  const withoutAttempt = trackFailure(last, { ...memory, state: canceled }, input);
+  const continues = isActive(memory.state) && isRestartDue(withoutAttempt, input) && !lacksDrain(memory, input);
+  return continues ? runEngine(memory, input) : beginIfDue(withoutAttempt, input);
 }
 
-/** Returns whether the attempt began without its drain command because the program was down, and the program has started since. */
+/**
+ * Returns whether the attempt skipped its drain command because the program was down, and the program has started
+ * since.
+ */
 function lacksDrain({ state }: UnitMemory, { drains, facts }: UnitInput): boolean {
   return drains === true && hasProcess(facts) && 'program' in state && state.program === 'serving';
 }
 
-/** A run that someone else has started may have read a reverted file, so the limit on restarts must not apply to it. */
+/**
+ * Removes the restarts for repairs that no longer count toward the hourly limit: those older than an hour, or all of
+ * them if someone else has started a new run. That run may have read a reverted file, so it must be able to restart.
+ */
 function forgetOldRestarts(last: UnitMemory, memory: UnitMemory, { nowMs }: UnitInput): UnitMemory {
   const isForeignRun = !isActive(last.state) && memory.run?.invocation !== last.run?.invocation;
   const recent = memory.repairRestartsAtMs?.filter((atMs) => !isForeignRun && nowMs - atMs < HOUR_MS);
   return recent === undefined ? memory : { ...memory, repairRestartsAtMs: recent };
 }
 
-function beginIfDue(atRest: UnitMemory, input: UnitInput): UnitStep {
-  const needsNoRestart = hasRecovered(atRest, input) || awaitsTiedUnits(atRest, input);
+/** Begins an attempt if a restart is due. Otherwise it may start tied units or recreate a stopped container. */
+function beginIfDue(withoutAttempt: UnitMemory, input: UnitInput): UnitStep {
+  const needsNoRestart = hasRecovered(withoutAttempt, input) || awaitsTiedUnits(withoutAttempt, input);
   // A start would not affect a tied unit that hangs, so only a restart of the group can help it.
-  if (needsNoRestart && !hasHangingTiedUnit(atRest, input)) return startTiedUnits(atRest, input);
-  if (!isRestartDue(atRest, input)) return renewStopped(atRest, input);
-  const memory = { ...atRest, versionsAtExit: undefined };
-  const joinsCutover = input.files.some((file) => file.isInCutover === true && isBehind(atRest, file));
+  if (needsNoRestart && !hasHangingTiedUnit(withoutAttempt, input)) return startTiedUnits(withoutAttempt, input);
+  if (!isRestartDue(withoutAttempt, input)) return renewStopped(withoutAttempt, input);
+  const memory = { ...withoutAttempt, versionsAtExit: undefined };
+  const joinsCutover = input.files.some((file) => file.isInCutover === true && isBehind(withoutAttempt, file));
   const drains = input.drains === true && hasProcess(input.facts);
   const state = begin(memory.state, {
     baseline: findBaseline(memory, input),
@@ -92,12 +108,14 @@ function beginIfDue(atRest: UnitMemory, input: UnitInput): UnitStep {
     // In a cutover, the daemon may exit at any moment, because its peers are restarting.
     startsStopped: failureOf(memory.state)?.of === 'start' || joinsCutover,
   });
-  // The driver asks the fronts of tied units only during an attempt, so this observation does not show their requests.
+  // Wait for the next observation. The driver queries the fronts (proxies) of tied units only during an attempt, so
+  // this observation does not show their running requests.
   if (Object.keys(input.tied ?? {}).length > 0) return { memory: { ...memory, state } };
   // The driver starts the drain command once it has seen the new state.
   return runEngine({ ...memory, state }, drains ? { ...input, drain: { is: 'running' } } : input);
 }
 
+/** Returns whether the unit should begin a restart, or retry a failed one, now. */
 function isRestartDue(memory: UnitMemory, { facts, files, hasTurn, lacksFront, peers, nowMs }: UnitInput): boolean {
   const { run } = memory;
   const failure = failureOf(memory.state);
@@ -108,19 +126,19 @@ function isRestartDue(memory: UnitMemory, { facts, files, hasTurn, lacksFront, p
   if (due.length === 0 || !(hasTurn || isUrgent)) return false;
   // No retry can give the program a version that is not in its file.
   if (failure !== undefined && hasProcess(facts) && !isUrgent && files.some(({ isLost }) => isLost)) return false;
-  // Its peers are restarting already, so it cannot wait until an earlier start has proved itself.
+  // In a cutover, other hosts are already restarting, so the unit cannot wait to see whether an earlier start stays up.
   const isInCutover = due.some((file) => file.isInCutover === true);
   const mayInterruptStart = facts.state === 'starting' && (isUrgent || isInCutover || failure !== undefined);
   const isBusy = (facts.isQueued && !mayInterruptStart) || facts.state === 'stopping';
   if (isBusy || peers.some(({ isRestoringFiles }) => isRestoringFiles)) return false;
   if (failure !== undefined) return nowMs >= failure.retryAtMs || failure.target !== targetOf(files);
-  // If the same file has just broken another unit, each retry of that unit would restart this one again.
-  return (
-    isUrgent || (peers.length === 0 && !lacksFront && (isInCutover || (run?.hasStayedUp === true && !run.isEmpty)))
-  );
+  const isRunStable = run?.hasStayedUp === true && !run.isEmpty;
+  // `peers` are failed units that share a file with this one. While there are any, this unit waits, because each retry
+  // of such a unit would restart this one again.
+  return isUrgent || (peers.length === 0 && !lacksFront && (isInCutover || isRunStable));
 }
 
-/** Returns whether a restart of the unit could not help yet, because it works and a tied unit is still down. */
+/** Returns whether a restart of the unit could not help yet, because the unit works and only a tied unit is down. */
 function awaitsTiedUnits(memory: UnitMemory, { files, activity }: UnitInput): boolean {
   const { state, run } = memory;
   if (state.name !== 'failed' || run?.hasStayedUp !== true || listTiedUnitsDown(memory).length === 0) return false;
@@ -128,7 +146,7 @@ function awaitsTiedUnits(memory: UnitMemory, { files, activity }: UnitInput): bo
   return isUnchanged && findMissingActivity(state.baseline.activity, activity) === undefined;
 }
 
-/** Retries only the tied units that are down. That stops nothing, so it needs no slot. */
+/** Retries the start of the tied units that are down. That stops nothing, so it needs no restart slot. */
 function startTiedUnits(memory: UnitMemory, { facts, nowMs }: UnitInput): UnitStep {
   const { state, tiedStates } = memory;
   const stopped = listTiedUnitsDown(memory).filter((unit) => tiedStates?.[unit] !== 'starting');
@@ -139,7 +157,10 @@ function startTiedUnits(memory: UnitMemory, { facts, nowMs }: UnitInput): UnitSt
   return { memory: { ...recordReset(memory), state: { ...state, failure } }, request: 'start' };
 }
 
-/** A stopped container would otherwise start with the old version later. It serves nobody, so it needs no slot. */
+/**
+ * Requests that a stopped container with outdated settings is recreated, so that it does not start with the old version
+ * later. The container serves nobody, so this needs no restart slot.
+ */
 function renewStopped(memory: UnitMemory, { facts, files, peers, nowMs }: UnitInput): UnitStep {
   if (memory.run !== undefined || memory.state.name !== 'idle' || facts.obstacle !== undefined) return { memory };
   const outdated = files.filter(({ name }) => facts.settings?.outdated.includes(name));
@@ -148,7 +169,10 @@ function renewStopped(memory: UnitMemory, { facts, files, peers, nowMs }: UnitIn
   return isDue && isSettled ? { memory: { ...memory, renewedAtMs: nowMs }, request: 'renew' } : { memory };
 }
 
-/** A retry keeps the baseline from before the first attempt, and adds the tied units that have started since. */
+/**
+ * Returns the versions to roll back to, and what a healthy run must do. A retry keeps the baseline from before the
+ * first attempt, and adds the tied units that have started since.
+ */
 function findBaseline({ state, run }: UnitMemory, input: UnitInput): Baseline<Stamps> {
   const { activity } = expectedFrom(input);
   const earlier: Baseline<Stamps> = baselineOf(state) ?? {
@@ -158,7 +182,10 @@ function findBaseline({ state, run }: UnitMemory, input: UnitInput): Baseline<St
   return withRunningUnits(earlier, input);
 }
 
-/** Only a restart brings back a program that a drain command has taken out of service, or whose run has failed its health test. */
+/**
+ * Returns how the attempt loads the new version. It prefers a reload, but only a restart helps a program that a drain
+ * command has taken out of service, or whose run has failed its health test.
+ */
 function chooseMethod(memory: UnitMemory, { drains }: UnitInput): Method {
   const { traits } = memory;
   if (traits.includes('savesAtStop')) return 'stopFirst';
@@ -167,9 +194,11 @@ function chooseMethod(memory: UnitMemory, { drains }: UnitInput): Method {
 }
 
 /**
- * Runs the engine for an attempt in progress. If the old run has overwritten a file when it stopped, the new run may have read
- * the old version, and the attempt starts over. That overwrite precedes the new run, so the first observation of that run shows it.
- * The step remains `restarting` until the files are known to be intact. Any later change comes from another tool.
+ * Runs the engine for an attempt in progress, and detects programs that overwrite their files when they stop.
+ *
+ * If the old run overwrote a file, the new run may have read the old version, so the attempt starts over with the
+ * method `stopFirst`. Such an overwrite precedes the new run, so the first observation of that run reveals it. The step
+ * remains `restarting` until the files are known to be intact. Any later change comes from another tool.
  */
 function continueAttempt(memory: UnitMemory, input: UnitInput): UnitStep {
   const { state } = memory;
@@ -187,7 +216,7 @@ function continueAttempt(memory: UnitMemory, input: UnitInput): UnitStep {
   const waitsForRepair = repaired.length === 0 && files.some(mayNeedRepair) && facts.runningForMs < WRITTEN_WITHIN_MS;
   if (!waitsForRepair && repaired.every((file) => hasLoaded(memory, file))) return runEngine(learned, input);
   if (facts.state !== 'running' || facts.isQueued) {
-    // A start is not interrupted, but the engine must notice if it fails.
+    // A start is never interrupted, but the engine must still notice if it fails.
     const next = runEngine(learned, input);
     return stepOf(next.memory.state)?.name === 'verifying' ? { memory: learned } : next;
   }
@@ -196,6 +225,7 @@ function continueAttempt(memory: UnitMemory, input: UnitInput): UnitStep {
   return { memory: { ...learned, state: again } };
 }
 
+/** Advances the engine by one observation, and records its results in the unit's memory. */
 function runEngine(before: UnitMemory, input: UnitInput): UnitStep {
   const transition = advance(before.state, input, goalOf(before, input));
   const { state, request, outcome, learned } = transition;
@@ -209,6 +239,7 @@ function runEngine(before: UnitMemory, input: UnitInput): UnitStep {
   return { memory, request, awaits };
 }
 
+/** Records a successful restart or reload: that the run has stayed up, what it loaded, and how long it took. */
 function recordOutcome(memory: UnitMemory, outcome: Outcome<Stamps> | undefined): UnitMemory {
   const { run } = memory;
   if (outcome?.is !== 'healthy' || run === undefined) return memory;
@@ -224,6 +255,7 @@ function recordOutcome(memory: UnitMemory, outcome: Outcome<Stamps> | undefined)
   return { ...tested, run: { ...run, hasStayedUp: true, ...reloaded }, restartMs: outcome.tookMs };
 }
 
+/** Counts a requested restart toward the hourly limit if it changes no version, and so only follows a repair. */
 function countRepairRestart(memory: UnitMemory, { state, request }: Transition<Stamps>, input: UnitInput): UnitMemory {
   if (request === undefined || state.name !== 'restarting' || state.attempt.failure !== undefined) return memory;
   if (isTrialDue(memory)) return memory;

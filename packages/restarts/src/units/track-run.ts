@@ -1,6 +1,8 @@
 /**
- * Infers which versions the current run of a unit has loaded. A daemon uses a file's version only if it has started since
- * that file last changed. A container also needs the version in its settings, even while it is stopped.
+ * Infers which versions of its secrets the current run (execution) of a unit has loaded, so that `follow-unit.ts` can
+ * decide whether the unit must restart. A daemon uses the version in a file only if it started after that file last
+ * changed. A container also needs the version in its settings, even while it is stopped. A "holding" is a number for
+ * the version, or pair of versions, in a file.
  */
 import { hasProcess } from '../engine/observation.ts';
 import { unitTimings } from '../engine/timings.ts';
@@ -8,15 +10,19 @@ import type { FileStamp, UnitFile } from './unit-facts.ts';
 import { byFile, hasLoaded, stampsOf, type UnitMemory, withTrait } from './unit-memory.ts';
 import type { UnitInput } from './unit-observation.ts';
 
-/** Returns the memory with the run, the settings and the files of this observation. */
+/** Returns the unit's memory, updated with the run, the container settings and the files of this observation. */
 export function trackRun(last: UnitMemory, input: UnitInput): UnitMemory {
   const withRun = updateRun(last, input);
   const memory = input.facts.isJob
     ? withRun
-    : fixStartFiles(updateSettings(updateDaemon(withRun, input), input), input);
+    : recordStartFiles(updateSettings(updateDaemon(withRun, input), input), input);
   return { ...memory, seen: stampsOf(input.files) };
 }
 
+/**
+ * Records the current run. A new run has loaded the files as they were at the previous observation. For a file that the
+ * agent has not seen before, it has loaded the content only if the file is older than the run.
+ */
 function updateRun(memory: UnitMemory, { facts, files, startTimeoutMs }: UnitInput): UnitMemory {
   if (!hasProcess(facts)) return { ...memory, run: undefined };
   const known = memory.run?.invocation === facts.invocation ? memory.run : undefined;
@@ -28,7 +34,7 @@ function updateRun(memory: UnitMemory, { facts, files, startTimeoutMs }: UnitInp
   return { ...memory, run, isCrashed: undefined, versionsAtExit: undefined };
 }
 
-/** With `RemainAfterExit`, systemd does not report that the daemon has exited. */
+/** Detects that the daemon of a unit with `RemainAfterExit` has exited, which systemd does not report. */
 function updateDaemon(memory: UnitMemory, { facts, activity, startTimeoutMs }: UnitInput): UnitMemory {
   const { run } = memory;
   if (!facts.remainsActive || facts.state !== 'running' || run === undefined || activity === undefined) return memory;
@@ -37,7 +43,7 @@ function updateDaemon(memory: UnitMemory, { facts, activity, startTimeoutMs }: U
   return { ...next, run: { ...run, isEmpty: next.traits.includes('hasDaemon') && !activity.hasProcesses } };
 }
 
-/** What the settings of a container show replaces what its start time suggests. */
+/** Records the versions in a container's settings. They override what was inferred from its start time. */
 function updateSettings(memory: UnitMemory, { facts: { settings }, files }: UnitInput): UnitMemory {
   if (settings === undefined) return memory;
   const isOutdated = ({ name }: UnitFile): boolean => settings.outdated.includes(name);
@@ -57,10 +63,11 @@ function updateSettings(memory: UnitMemory, { facts: { settings }, files }: Unit
 }
 
 /**
- * A run gets its environment once, so a later edit and repair of such a file needs no restart. The file must still contain
- * the loaded version on disk, because a tool may have changed it just before the start, without the agent noticing yet.
+ * Records the files that the run read only at its start, such as environment files. If another tool later edits such a
+ * file and the agent repairs it, no restart is needed. A file qualifies only while it still contains the loaded version
+ * on disk, because a tool may have changed it just before the start, without the agent noticing yet.
  */
-function fixStartFiles(memory: UnitMemory, { facts, files }: UnitInput): UnitMemory {
+function recordStartFiles(memory: UnitMemory, { facts, files }: UnitInput): UnitMemory {
   const { run } = memory;
   if (run?.hasStayedUp !== true) return memory;
   const isFixed = (file: UnitFile): boolean =>

@@ -1,4 +1,8 @@
-/** What one observation shows about a connected unit and its files. */
+/**
+ * The facts that one observation shows about a connected unit and its files, and how to derive them from systemd. A
+ * connected unit is a systemd service or Compose service that the agent restarts after it has changed the secrets in
+ * the unit's files. `follow-unit.ts` decides from these facts when to restart it.
+ */
 import {
   environmentFilesOf,
   isJob,
@@ -10,29 +14,33 @@ import {
 import type { Status } from '../engine/observation.ts';
 
 export interface UnitFacts extends Status {
-  /** It reads its files at each run, and is never restarted. */
+  /** The unit is a job, which reads its files at each run and is never restarted. */
   readonly isJob: boolean;
   readonly startedAtMs: number;
-  /** How long systemd waits for it to stop, up to a week. */
+  /** How long systemd waits for the unit to stop, capped at a week. */
   readonly stopMs: number;
   readonly canReload?: boolean;
-  /** It stays `running` after its last process has ended, as the unit of an init script does. */
+  /** The unit stays `running` after its last process has exited, as the unit of an init script does. */
   readonly remainsActive?: boolean;
-  /** The files whose content a program gets only at its start. */
+  /** The files that the program receives only at its start: unit files and environment files. */
   readonly startFiles?: readonly string[];
-  /** The rest is only for a Compose service. */
+  /** This field and the following ones are only for a Compose service. */
   readonly settings?: Settings | undefined;
   readonly obstacle?: Obstacle | undefined;
   /** The variables in which a database of its project has kept a replaced password from its first start. */
   readonly staleVariables?: readonly Readonly<Record<'unit' | 'variable' | 'secret', string>>[] | undefined;
 }
 
-/** A container keeps its settings through every restart, and shows them. So they need no inference. */
+/**
+ * What a container's settings contain. A container keeps its settings through every restart, and Docker reports them,
+ * so the versions in them need not be inferred.
+ */
 export interface Settings {
-  /** By name: the files that reach it only through its settings, and those whose version the settings lack. */
+  /** The names of the files that reach the container only through its settings, and not through a mount. */
   readonly unmounted: readonly string[];
+  /** The names of the files whose current version the settings lack. */
   readonly outdated: readonly string[];
-  /** By file: the accepted versions at the last check. */
+  /** For each file, the versions that were accepted when the settings were last checked, joined with commas. */
   readonly accepted: Readonly<Record<string, string>>;
 }
 
@@ -42,32 +50,37 @@ export interface Obstacle {
   readonly cause: string;
 }
 
-/** Equal at two moments only if the file has had the same version of its secret in between. */
+/** Identifies the content of a file. Two stamps are equal only if the secret's version did not change in between. */
 export interface FileStamp {
+  /** The version in the file or, for a list of keys, a number that encodes both its versions. */
   readonly holding: number;
-  /** How often the agent has written the secret. Absent if a program that starts now may get something else. */
+  /** How often the agent has written the secret. Absent if a program that starts now may read something else. */
   readonly writes?: number | undefined;
 }
 
 /** One secret in one file of the unit. */
 export interface UnitFile extends FileStamp {
-  /** Of its entry in `token_files`. */
+  /** The name of the file's entry in `token_files`. */
   readonly name: string;
   readonly path: string;
   readonly secret?: string;
+  /** The `holding` that the file should have. */
   readonly wanted: number;
   readonly accepted: readonly number[];
-  /** The file cannot take another version now. */
+  /** The agent cannot write another version to the file now. */
   readonly isStuck: boolean;
   /** The file no longer contains a version that the agent knows. */
   readonly isLost?: boolean | undefined;
-  /** A deadline has passed, so the restart needs no turn. */
+  /** A rotation's deadline has passed, so the restart needs no restart slot from the hub. */
   readonly isUrgent: boolean;
-  /** A cutover of its secret, or the rollback of one, restarts programs now. Absent until the hub has answered this agent process. */
+  /**
+   * Programs are restarting now for a cutover of this secret (all hosts switch at once), or for its rollback. Absent
+   * until the hub has answered this agent process.
+   */
   readonly isInCutover?: boolean | undefined;
   /** Known only for a file that the agent has not seen with this unit before. */
   readonly modifiedAtMs?: number | undefined;
-  /** The file contained this version when it was read after `UnitFacts`. Absent if it could not be read. */
+  /** Whether the file contained this version when it was read, after `UnitFacts`. Absent if it could not be read. */
   readonly isOnDisk?: boolean | undefined;
 }
 

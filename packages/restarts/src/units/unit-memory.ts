@@ -1,10 +1,15 @@
-/** What the agent remembers about a connected unit, also through its own restart, and what follows from that. */
+/**
+ * What the agent remembers about a connected unit, even across its own restart, and the questions that this memory
+ * answers, such as whether the unit has loaded a file. A connected unit is a service that the agent restarts after it
+ * has changed the secrets in the unit's files. A run is one execution of the unit. A repair is the agent's rewrite of a
+ * file that something else has changed. A "holding" is a number for the version, or versions, in a file.
+ */
 import type { Trait } from '../engine/goal.ts';
 import type { Status } from '../engine/observation.ts';
 import { failureOf, IDLE, type RestartState } from '../engine/state.ts';
 import type { FileStamp, UnitFile } from './unit-facts.ts';
 
-/** By the name of the managed file. */
+/** A value for each of the unit's files, keyed by the file's name in `token_files`. */
 export type ByFile<Value> = Readonly<Record<string, Value>>;
 export type Stamps = ByFile<FileStamp>;
 export type UnitState = RestartState<Stamps>;
@@ -12,33 +17,42 @@ export type UnitState = RestartState<Stamps>;
 /** What the agent has learned about a unit. It applies to every later run. */
 export type UnitTrait =
   | Trait
-  /** It overwrites a file when it stops, so its files change while it is stopped. */
+  /** The program overwrites a file when it stops, so the agent changes its files while it is stopped. */
   | 'savesAtStop'
-  /** It stays active without a process, and one of its runs has had a lasting process. So each run needs one. */
+  /** The unit stays active without a process, but one of its runs had a long-lived process. So every run needs one. */
   | 'hasDaemon';
 
 export interface UnitMemory {
   readonly state: UnitState;
   readonly traits: readonly UnitTrait[];
-  /** The files just before the last observation. A run that has begun since then has read at least these. */
+  /** The files just before the last observation. A run that started since then has read these, or newer content. */
   readonly seen: Stamps;
   /** The daemon or job that runs now. */
   readonly run?: Run | undefined;
-  /** It has exited by itself, outside a restart. */
+  /** The program has exited by itself, outside a restart. */
   readonly isCrashed?: boolean | undefined;
-  /** The newest version of each secret when the daemon exited by itself, until anyone starts or resets it. */
+  /**
+   * For each file, the newest version of its secret at the time when the daemon exited by itself. Cleared when anyone
+   * starts or resets the unit.
+   */
   readonly versionsAtExit?: ByFile<number> | undefined;
-  /** The state of each tied unit at the last observation, while a restart or its failure lasts. */
+  /**
+   * The state of each tied unit (one that systemd restarts together with this unit) at the last observation. Present
+   * while a restart or its failure lasts.
+   */
   readonly tiedStates?: Readonly<Record<string, Status['state']>> | undefined;
-  /** The trial restarts that the hub has ordered, by their ids. */
+  /** The trial restarts that the hub has requested to show that the unit can still start, by their ids. */
   readonly trials?: Readonly<Record<string, 'due' | 'passed'>> | undefined;
   /** How long its last restart took. */
   readonly restartMs?: number | undefined;
-  /** The restarts of the last hour that only followed the repair of a file, since anyone else last started the unit. */
+  /**
+   * The times of the restarts in the last hour that only followed the repair of a file. Cleared when someone else
+   * starts the unit.
+   */
   readonly repairRestartsAtMs?: readonly number[] | undefined;
-  /** What the settings of its containers contained when they last agreed with the files. */
+  /** The versions in the settings of the unit's containers, as of the last time that they matched the files. */
   readonly settings?: ByFile<number> | undefined;
-  /** When the agent last asked to renew a stopped container, which has not happened yet. */
+  /** When the agent last requested that a stopped container be recreated, if that has not happened yet. */
   readonly renewedAtMs?: number | undefined;
 }
 
@@ -54,16 +68,17 @@ export interface Run {
   readonly hasReloaded?: boolean | undefined;
 }
 
+/** The memory of a unit that the agent has not observed yet. */
 export const NEW_UNIT: UnitMemory = { state: IDLE, traits: [], seen: {} };
 
-/** After this many restarts within an hour that only followed a repair, the program keeps running with what it has. */
+/** After this many restarts within an hour that only followed a repair, further repairs cause no restart. */
 export const REPAIR_RESTARTS_PER_HOUR = 3;
 
 /** Returns whether the daemon uses the version that the file contains. */
 export function hasLoaded({ run }: UnitMemory, { name, holding, writes }: UnitFile): boolean {
   const loaded = run?.loaded[name];
   if (writes === undefined || loaded?.holding !== holding) return false;
-  // Otherwise the daemon may have read another version between two writes.
+  // If the number of writes differs, the daemon may have read another version between two writes.
   return loaded.writes === writes || run?.fixed?.includes(name) === true;
 }
 
@@ -74,7 +89,7 @@ export function isBehind(memory: UnitMemory, file: UnitFile): boolean {
   return !hasLoaded(memory, file) && !isRateLimited(memory, file) && !(file.isStuck && file.writes === undefined);
 }
 
-/** Returns whether a deadline has passed, and the daemon may still use the version that it has ended. */
+/** Returns whether a rotation's deadline has passed, and the daemon may still use the version that is now rejected. */
 export function isOverdue(memory: UnitMemory, file: UnitFile): boolean {
   return file.isUrgent && (file.holding !== file.wanted || !hasLoaded(memory, file));
 }
@@ -84,18 +99,24 @@ export function hasExitedInRotation({ versionsAtExit }: UnitMemory, { name, acce
   return accepted.length > 1 && versionsAtExit?.[name] === Math.max(...accepted);
 }
 
-/** Many clients exit when their server restarts or rejects them. A cutover causes both, so it must start them again. */
+/**
+ * Returns whether a daemon that has exited must be started again for a cutover, in which all hosts switch at once. Many
+ * clients exit when their server restarts or rejects them, and a cutover causes both.
+ */
 function mustStartAgain(memory: UnitMemory, file: UnitFile): boolean {
   return file.isInCutover === true && hasExitedInRotation(memory, file);
 }
 
-/** Returns whether the unit would restart for a repair of this file, if it had not done so too often. A deadline lifts the limit. */
+/**
+ * Returns whether the hourly limit prevents a restart that would only follow a repair of this file. The limit does not
+ * apply after a deadline.
+ */
 export function isRateLimited(memory: UnitMemory, file: UnitFile): boolean {
   const isOnlyRepaired = memory.run?.loaded[file.name]?.holding === file.holding && !hasLoaded(memory, file);
   return isOnlyRepaired && !file.isUrgent && (memory.repairRestartsAtMs?.length ?? 0) >= REPAIR_RESTARTS_PER_HOUR;
 }
 
-/** Returns the memory with this trait. */
+/** Returns the memory with this trait added, or unchanged if `trait` is `undefined` or already present. */
 export function withTrait(memory: UnitMemory, trait: UnitTrait | undefined): UnitMemory {
   return trait === undefined || memory.traits.includes(trait)
     ? memory
@@ -115,7 +136,7 @@ export function byFile<Value>(files: readonly UnitFile[], pick: (file: UnitFile)
   return Object.fromEntries(files.map((file) => [file.name, pick(file)]));
 }
 
-/** Returns what the files contain. */
+/** Returns the stamp of each file, which identifies its current content. */
 export function stampsOf(files: readonly UnitFile[]): Stamps {
   return byFile(files, ({ holding, writes }) => ({ holding, writes }));
 }
