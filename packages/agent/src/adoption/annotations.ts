@@ -147,7 +147,8 @@ export function readTokens(secret: Secret, { content, spelling }: Layout): strin
     const found = split(texts.get(key), separator);
     const isToken = (text: string): boolean =>
       text.length <= limits.importedTokenMaxCharacters && /^[!-~]+$/.test(text);
-    if (!found.every(isToken) || (content[key] === 'send' && found.length > 1))
+    const hasSeveralToSend = content[key] === 'send' && found.length > 1;
+    if (!found.every(isToken) || hasSeveralToSend)
       refuse(
         `The key ${key} must contain only the token: up to ${limits.importedTokenMaxCharacters} ASCII characters without spaces. Give the token its own key.`,
       );

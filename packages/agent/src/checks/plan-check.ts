@@ -166,7 +166,8 @@ export function retryDelayMs(findings: Findings, versions: Versions, traits: Ser
   const { result, attempts, refuses } = findings;
   if (result === 'pending') return 0;
   const causesFailedLogins = result === 'wrong' && listRequired(versions, traits).some((one) => refuses.includes(one));
-  if (result === 'passed' || (causesFailedLogins && attempts >= MAX_ATTEMPTS)) return undefined;
+  const hasGivenUp = causesFailedLogins && attempts >= MAX_ATTEMPTS;
+  if (result === 'passed' || hasGivenUp) return undefined;
   return RETRY_MS[attempts - 1] ?? LONGEST_RETRY_MS;
 }
 

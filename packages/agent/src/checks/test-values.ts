@@ -36,7 +36,8 @@ export async function testValues(run: RunCheck, { references, values, wrong }: V
   const accepted = [reference.value];
   const rejected: string[] = [];
   for (const value of [...values, ...(wrong === undefined ? [] : [wrong])]) {
-    if (value === reference.value || (value === wrong && rejected.length > 0)) continue;
+    const isWrongValueUnneeded = value === wrong && rejected.length > 0;
+    if (value === reference.value || isWrongValueUnneeded) continue;
     const outcome = await run(value);
     if (outcome.kind !== 'exited') return { kind: 'inconclusive', cause: describeOutcome(outcome) };
     (outcome.status === 0 ? accepted : rejected).push(value);

@@ -115,7 +115,8 @@ async function replaceService(plan: Replacement, ports: ReplacementPorts): Promi
   // removed it on purpose. After a conflict with such a command, `start` recreates it, unless that would lose volumes.
   if (containers.length === 0 && intent === undefined) return !hasFailed;
   if (containers.length === 0 && plan.hasUnnamedVolumes) return false;
-  if (start === undefined || (containers.length > 0 && containers.every(isRunning))) return isRenewed;
+  const isAlreadyRunning = containers.length > 0 && containers.every(isRunning);
+  if (start === undefined || isAlreadyRunning) return isRenewed;
   // Another container may have freed an address since the stop. The agent reports it if the service moves nevertheless.
   await ports.keepAddresses(subject.service);
   // Start the server even if its front fails to restart, and even if only its old container exists.
@@ -137,7 +138,8 @@ async function restartDependents({ subject, dependents = [] }: Replacement, port
     // Restart a dependent even if it is down, because it may have crashed while its dependency was away. After an
     // operator's command, skip it instead, because the operator may have stopped it.
     const containers = await listPlanned(dependent, ports);
-    if (containers.length === 0 || (intent !== undefined && !containers.some(isRunning))) continue;
+    const mayBeStoppedByOperator = intent !== undefined && !containers.some(isRunning);
+    if (containers.length === 0 || mayBeStoppedByOperator) continue;
     try {
       const mayRestart = (await ports.keepAddresses(dependent.service)) || !containers.some(isRunning);
       if (!mayRestart || !(await ports.run(dependent.restart))) hasFailed = true;

@@ -25,7 +25,8 @@ export function evaluateServices({ directory, running, unsafeSockets = [] }: Obs
   }));
   const reported = (running?.services ?? []).flatMap((service) => {
     const { name, url, problem, detail, frontOf } = service;
-    if (problem === null || (problem === code && unsafe.length > 0)) return [];
+    const isAlreadyListed = problem === code && unsafe.length > 0;
+    if (problem === null || isAlreadyListed) return [];
     const isKnown = Object.hasOwn(errorTable, problem);
     const text = isKnown ? errorTable[problem as ErrorCode].text : problem;
     const hint = isKnown ? hintOf(problem as ErrorCode, { ...subjectOfFile(service), unit: frontOf }) : '';
@@ -169,7 +170,8 @@ function evaluateSlots({ directory, slots, uid, identity }: ObservedAgent): Find
 /** Reports a host that has no state, or that has a host key but has never joined. */
 function evaluateIdentity({ directory, slots, identity }: ObservedAgent): Finding[] {
   const isEmpty = slots.every(({ content }) => content === 'absent');
-  if (!isEmpty && (identity === null || identity.hasCredential)) return [];
+  const hasNeverJoined = identity !== null && !identity.hasCredential;
+  if (!isEmpty && !hasNeverJoined) return [];
   const text = isEmpty
     ? 'The directory contains no state, so this host has no identity yet.'
     : 'This host has a host key but no credential, because it never joined.';
@@ -195,14 +197,13 @@ function evaluateGiven({ uid, identity }: ObservedAgent, { key, path, info, root
     text: 'The file is invalid, or contains a different hub root than the one this host joined with.',
     remedy: 'rollcall hub status --json | jq .hubRoot  # on the hub',
   };
+  const hasOtherRoot = info.state === 'exists' && root !== undefined && identity !== null && root !== identity.hubRoot;
   return [
     ...(info.state === 'absent' && identity?.hasCredential !== true ? [missing] : []),
     ...(isSecret
       ? evaluatePrivacy(info, { path, uid, loose: 'given_file_loose_mode', foreign: 'given_file_wrong_owner' })
       : []),
-    ...(info.state === 'exists' && root !== undefined && identity !== null && root !== identity.hubRoot
-      ? [foreign]
-      : []),
+    ...(hasOtherRoot ? [foreign] : []),
   ];
 }
 

@@ -136,8 +136,8 @@ export function createJwts(ports: JwtPorts): Jwts {
       const entry = renewIfDue(identity, audience);
       if (entry === undefined) return undefined;
       const chain = state().durable.certificates.get(useOf(identity))?.current?.chain;
-      if (remainingMs(entry) < LAST_USE_MS || (entry.issued?.chain !== chain && entry.failures === 0))
-        await entry.pending;
+      const awaitsTokenForCurrentChain = entry.issued?.chain !== chain && entry.failures === 0;
+      if (remainingMs(entry) < LAST_USE_MS || awaitsTokenForCurrentChain) await entry.pending;
       return remainingMs(entry) > 0 ? entry.issued?.token : undefined;
     },
     problems: () => {

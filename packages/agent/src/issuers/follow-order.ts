@@ -420,16 +420,15 @@ async function create(pass: Pass): Promise<string | undefined> {
   const { changes } = issuer;
   const keep = valuesInUse(pass);
   const current = keep[0] ?? order.versions.find(({ goal }) => goal === 'working')?.value ?? '';
-  if (changes === undefined || (request === null && journal.pending === undefined)) return undefined;
+  const hasNothingToCreate = request === null && journal.pending === undefined;
+  if (changes === undefined || hasNothingToCreate) return undefined;
   if (journal.pending?.isUnwanted) return undefined;
   // Do not repeat an unfinished attempt if the versions have changed since it began. Another host was then the issuer
   // in between, and repeating the attempt could remove the credential that this other host has created.
-  if (
-    journal.pending !== undefined &&
-    (journal.pending.after !== current || liveValues(pass).length > 1) &&
-    journal.pending.value === undefined
-  ) {
-    if (journal.pending.after !== current) journal.pending = undefined;
+  const { pending } = journal;
+  const haveVersionsChanged = pending !== undefined && (pending.after !== current || liveValues(pass).length > 1);
+  if (haveVersionsChanged && pending.value === undefined) {
+    if (pending.after !== current) journal.pending = undefined;
     return undefined;
   }
   journal.pending ??= {

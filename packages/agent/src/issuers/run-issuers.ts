@@ -213,7 +213,8 @@ async function runLoop(
       if (runner.held === held) runner.unsent = { outcome, atMs: clock.monotonic() };
       const { accepts, refuses, problem, obstacle, unknown } = outcome;
       const news = JSON.stringify([accepts, refuses, problem, obstacle, unknown]);
-      if (!signal.aborted && (before?.held !== held || before.news !== news)) {
+      const hasChanged = before?.held !== held || before.news !== news;
+      if (!signal.aborted && hasChanged) {
         if (problem === undefined)
           log.info('the issuer has reached the desired state', {
             of: secret,

@@ -217,8 +217,8 @@ function onHeartbeat(before: AgentState, now: Moment, body: Uint8Array, asking: 
     [...next.certificates.keys()].some((use) => isOutdated(state, use, now.monotonicMs));
   if (next === durable && state.checksDisk !== true) {
     // Send only one early heartbeat in a row. A hub that keeps asking gets its answer at the normal interval.
-    if ((hubAsksForMore || hasNewNames) && !before.sentEarly)
-      return nextAction({ ...state, sentEarly: true }, now, logs);
+    const wantsEarlyHeartbeat = hubAsksForMore || hasNewNames;
+    if (wantsEarlyHeartbeat && !before.sentEarly) return nextAction({ ...state, sentEarly: true }, now, logs);
     return wait({ ...state, sentEarly: false }, wakeAtMs, logs);
   }
   const secrets = deliveries.applied.map(({ secret }) => secret);

@@ -45,9 +45,9 @@ export function proveKeyIfDue(before: AgentState, now: Moment, logs: readonly Lo
   if (purpose === undefined) return undefined;
   const last = before.keyProof?.purpose === purpose ? before.keyProof : undefined;
   const isJustWritten = last?.written === before.durable;
-  if (last !== undefined && !isJustWritten && (last.seq === before.seq || now.monotonicMs < last.nextAtMs)) {
-    return undefined;
-  }
+  const awaitsHeartbeat = last !== undefined && last.seq === before.seq;
+  const isBackingOff = last !== undefined && now.monotonicMs < last.nextAtMs;
+  if (!isJustWritten && (awaitsHeartbeat || isBackingOff)) return undefined;
   const next = withRequest(before, purpose, now);
   const memory = { purpose, failures: 0, successes: 0, nextAtMs: 0, ...last, seq: before.seq, written: undefined };
   if (next !== before.durable) {
@@ -86,7 +86,8 @@ export function onKeyChallenge(state: AgentState, _now: Moment, body: Uint8Array
 export function onKeyProof(before: AgentState, now: Moment, body: Uint8Array): TickResult {
   const { attempt, nextKey, memory } = requestOf(before);
   const { fingerprint, deliveries, attempt: answered, membership } = parseKeyProofAnswer(body);
-  if (!equalBytes(answered, attempt) || (nextKey !== undefined && nextKey.fingerprint !== fingerprint)) {
+  const isForOtherKey = nextKey !== undefined && nextKey.fingerprint !== fingerprint;
+  if (!equalBytes(answered, attempt) || isForOtherKey) {
     throw new RollcallError('hub_answer_unusable', { reason: 'attempt' });
   }
   const { proving: _proving, counter = 0, ...durable } = withCurrentKey(before.durable, nextKey?.fingerprint);
@@ -184,7 +185,8 @@ function neededProof(state: AgentState): Purpose | undefined {
 function withRequest(state: AgentState, purpose: Purpose, { random }: Moment): DurableState {
   const { durable } = state;
   const { proving } = durable;
-  if (proving !== undefined && (purpose === 'recovery' || proving.nextKey !== undefined)) return durable;
+  const hasRequest = proving !== undefined && (purpose === 'recovery' || proving.nextKey !== undefined);
+  if (hasRequest) return durable;
   const attempt = proving?.attempt ?? random(ATTEMPT_BYTES);
   if (purpose === 'recovery') return { ...durable, proving: { attempt } };
   const key = generateNextKey(durable.hostKeys, state.lastAnswer?.nextSuite, random);

@@ -109,7 +109,8 @@ export function describeFile(
   isReloadDue: boolean,
   repairRestarts: number,
 ): Partial<TokenFileState> {
-  if (isReloadDue && restart !== 'never' && holding === wantedOf(held) && repairRestarts >= REPAIR_RESTARTS_PER_HOUR)
+  const isRestartDue = isReloadDue && restart !== 'never' && holding === wantedOf(held);
+  if (isRestartDue && repairRestarts >= REPAIR_RESTARTS_PER_HOUR)
     return { state: 'drifted', problem: 'managed_file_reverted' };
   const isCurrent = byHolding.get(wantedOf(held))?.content.equals(content) === true;
   const isWrapped = claims.some(({ kind }) => kind === 'reads');

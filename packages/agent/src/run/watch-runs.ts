@@ -171,8 +171,8 @@ export function withRuns(
   async function findMarked(entry: WatchedFile, file: TokenFileState, mayBeOld: boolean): Promise<readonly Claim[]> {
     const { marked } = entry;
     const { secret, path, version, revision } = file;
-    if (marked?.revision === revision && clock.monotonic() < marked.untilMs && (mayBeOld || marked.found.length > 0))
-      return marked.found;
+    const isCacheFresh = marked?.revision === revision && clock.monotonic() < marked.untilMs;
+    if (isCacheFresh && (mayBeOld || marked.found.length > 0)) return marked.found;
     const assignment = assignments.get(secret);
     const known =
       assignment === undefined ? [] : readTokens(assignment, [...assignment.accept, ...(assignment.refuse ?? [])]);
@@ -233,7 +233,8 @@ export function withRuns(
     const { isBehind, ...problem } = verdict;
     entry.clearAt = isBehind ? undefined : file.revision;
     const isOutdated = assignment !== assignments.get(file.secret) || variable !== variables.get(file.secret);
-    if (isWatched && isShared && !isBehind && !isOutdated) markIdle(entry, claims, managedBefore);
+    const isSettled = isWatched && isShared && !isBehind && !isOutdated;
+    if (isSettled) markIdle(entry, claims, managedBefore);
     const gaps = portGaps.flatMap(([kind, code]) => {
       const claim = claims.find((found) => found.kind === kind);
       if (claim === undefined) return [];

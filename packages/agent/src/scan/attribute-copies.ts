@@ -110,7 +110,9 @@ export function findUnconnected(
       copies.some((one) => one.pid !== undefined && one.secret === secret && sourceOf(one));
     return attributeCopies(unwrapped, [program], setup).flatMap(({ place: file, readers: [reader] = [], ...copy }) => {
       const inFile = { ...copy, place: file };
-      if (reader === undefined || (reader.source !== 'file' && isListed(inFile))) return [];
+      if (reader === undefined) return [];
+      const isProcessAlreadyListed = reader.source !== 'file' && isListed(inFile);
+      if (isProcessAlreadyListed) return [];
       if (reloadOf(inFile, setup) === 'any' || restarts(inFile, name, setup)) return [];
       const accepted = setup.tokens.filter(
         ({ secret, use }) => secret === copy.secret && (use === 'sent' || use === 'outgoing'),

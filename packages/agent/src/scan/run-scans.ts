@@ -126,8 +126,9 @@ export function createScans({ clock, log, search, places }: ScanPorts, signal: A
 
   return {
     hold(asked, assignments, leaked) {
-      if (asked === undefined || (last !== undefined && last.id >= asked)) return;
-      if (isRunning || signal.aborted) return;
+      if (asked === undefined) return;
+      const isAlreadyDone = last !== undefined && last.id >= asked;
+      if (isAlreadyDone || isRunning || signal.aborted) return;
       const held = tokensOf(assignments);
       const tokens = [...held, ...readLeakedTokens(leaked, held)];
       const pauseMs = (identifyTokens(tokens) === lastTokens ? nextAtMs.same : nextAtMs.other) - clock.monotonic();

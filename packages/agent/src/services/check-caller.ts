@@ -101,14 +101,14 @@ export function checkCaller(
   const usesAuthorizationHeader = view.header === 'authorization';
   // An unknown value in `Authorization` may still be a JWT-SVID or a host token. Anywhere else it is a wrong
   // token.
-  if (token?.isAccepted === false || (token === undefined && presented !== undefined && !usesAuthorizationHeader))
-    return refused;
+  const isWrongToken = token === undefined && presented !== undefined && !usesAuthorizationHeader;
+  if (token?.isAccepted === false || isWrongToken) return refused;
   const accepted = token === undefined ? refused : answerFor(token, null);
   const jwt = view.verifyJwt?.(/^Bearer +(.*)/i.exec(authorization ?? '')?.[1] ?? '');
   if (jwt !== undefined) return answerFor(token, jwt.claims.rollcall_host, jwt.identity);
   // If `Authorization` contains the shared token, it cannot also contain a host token.
-  if (!isHostId(host) || !isHostToken(authorization) || (usesAuthorizationHeader && token !== undefined))
-    return accepted;
+  const isSharedTokenInAuthorization = usesAuthorizationHeader && token !== undefined;
+  if (!isHostId(host) || !isHostToken(authorization) || isSharedTokenInAuthorization) return accepted;
   // The hub would verify any host of the fleet, including one that was never given this token, so the service must list
   // the host.
   if (token === undefined && !view.allowedHosts.has(host) && !view.allowedHosts.has('*')) return refused;

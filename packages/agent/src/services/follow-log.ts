@@ -143,7 +143,8 @@ export function createLogFollower(files: LogFiles, options: FollowOptions): LogF
       const next = await firstWithContent([...newer, live]);
       if (next === undefined) return 'end';
       // If the current file was deleted, the one after it may be gone too.
-      if (current.isDamaged?.() === true || (currentAsRotated === undefined && next !== live)) onGap('lost');
+      const mayHaveSkippedFile = currentAsRotated === undefined && next !== live;
+      if (current.isDamaged?.() === true || mayHaveSkippedFile) onGap('lost');
       finish();
       await moveTo(next, 0);
       return 'more';

@@ -354,7 +354,8 @@ export function createService(
       const probe = lastProbe();
       const problem = socketProblem() ?? pods?.problem() ?? probes.problem();
       // A passed probe proves nothing while a pod accepts other versions than assigned, or refuses the agent's queries.
-      if (probe === undefined || (probe.passed && (pods?.isOutdated() || pods?.awaitsKey())))
+      const isInconclusive = probe?.passed && (pods?.isOutdated() || pods?.awaitsKey());
+      if (probe === undefined || isInconclusive)
         return { name, secret, probe: null, ...pods?.notes(), ...(problem === undefined ? {} : { problem }) };
       const { passed: _passed, ...found } = probe;
       return { name, secret, probe: found, ...pods?.notes(), ...(problem === undefined ? {} : { problem }) };

@@ -100,11 +100,12 @@ export function createProxyWatch(
     },
     note(connection, version, isForwarded) {
       const used = version !== undefined && loaded.includes(version) ? version : undefined;
-      if (connection.http === 3) hasUdp ||= used !== undefined;
       // A request that is reported only after it ends tells the version of the connection's next request only if the
       // client already sends the current version and does not share the connection.
-      else if (connection.isLate && (isForwarded || connection.http > 1 || version !== versionToSend))
-        open?.doubt(connection);
+      const mayBeShared = isForwarded || connection.http > 1;
+      const isNextVersionUnknown = connection.isLate && (mayBeShared || version !== versionToSend);
+      if (connection.http === 3) hasUdp ||= used !== undefined;
+      else if (isNextVersionUnknown) open?.doubt(connection);
       else open?.note(connection, used);
     },
     probedFrom(address) {
@@ -117,8 +118,9 @@ export function createProxyWatch(
       const proven = isProven ? accepted : undefined;
       // The pause is skipped while the proxy may still accept a retired version. Otherwise the probe that finishes the
       // rotation could reach the hub before a connection that opened late is listed.
-      if (open === undefined || (startedAtMs < nextPollAtMs && !(accepted.length > 0 && loaded.some(isRetired))))
-        return;
+      const mayAcceptRetired = accepted.length > 0 && loaded.some(isRetired);
+      const isPausing = startedAtMs < nextPollAtMs && !mayAcceptRetired;
+      if (open === undefined || isPausing) return;
       const list = await listConnections(port, open.remotePorts()).catch(() => undefined);
       nextPollAtMs = startedAtMs + Math.min(PAUSE_FACTOR * (clock.monotonic() - startedAtMs), MAX_PAUSE_MS);
       cannotList = list?.isListening !== true;

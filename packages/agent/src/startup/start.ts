@@ -175,7 +175,8 @@ function firstState(given: Given, hostKey: HostKeyPair, instance: Uint8Array): D
   const byJwt = joinsByJwt(given);
   const named = joining === undefined ? given.host : hostOfToken(joining.token, given);
   const host = byJwt ? UNNAMED_HOST : named;
-  if (trust === undefined || host === undefined || (joining === undefined && master === undefined && !byJwt)) {
+  const lacksCredential = joining === undefined && master === undefined && !byJwt;
+  if (trust === undefined || host === undefined || lacksCredential) {
     throw new RollcallError('identity_missing', { missing: missingFlags(given) });
   }
   const first: DurableState = {
@@ -241,7 +242,8 @@ function assertSameIdentity(state: DurableState, given: Given): void {
 function contradictionOf(state: DurableState, { joining, host, hubRoot }: Given): string | undefined {
   const token = joining !== undefined && !state.redeemed.includes(joining.digest) ? joining.token : undefined;
   const isTokenForOtherHost = token !== undefined && !hostsOf(token.hosts, state.host).includes(state.host);
-  if (isTokenForOtherHost || (host !== undefined && host.toLowerCase() !== state.host.toLowerCase())) return 'host';
+  const isOtherHostGiven = host !== undefined && host.toLowerCase() !== state.host.toLowerCase();
+  if (isTokenForOtherHost || isOtherHostGiven) return 'host';
   const trusts = [hubRoot, token].filter((given) => given !== undefined);
   if (trusts.some((given) => !equalBytes(given.root, state.hubRoot))) return 'hub root';
   if (trusts.some((given) => given.trustDomain !== state.trustDomain)) return 'trust domain';

@@ -82,7 +82,8 @@ export async function attemptTokenFile(
     if (wanted === 'dropped') return result(await drop(ports, tokenFile, { decision, record, live, revision }));
     const revokes = isRevoking(assignment, live);
     // With an unusable template or account, write only to remove a token. Other changes wait until that is fixed.
-    if (decision === 'write' && wanted !== undefined && (wanted.fallback === undefined || revokes)) {
+    const isWritable = wanted !== undefined && (wanted.fallback === undefined || revokes);
+    if (decision === 'write' && isWritable) {
       if (!at.mayWrite) return 'later';
       const wasRevoked = hasRevokedToken(at.assignments, record?.written, live, tokenFile.secret);
       if (wasRevoked) revoked = await lastPermissions(ports, record ?? tokenFile);

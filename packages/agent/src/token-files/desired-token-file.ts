@@ -65,7 +65,8 @@ export async function desiredState(
   record: TokenFileRecord | undefined,
 ): Promise<DesiredTokenFile | 'dropped' | undefined> {
   if (held === undefined) return undefined;
-  if (held === 'unassigned' || ('send' in held && isDrop(held))) return 'dropped';
+  const isWithdrawn = held === 'unassigned' || ('send' in held && isDrop(held));
+  if (isWithdrawn) return 'dropped';
   const { permissions, ...lookup } = await permissionsFor(ports, tokenFile, record);
   const identity = 'send' in held ? undefined : projectIdentity(tokenFile, held);
   const content: DesiredContent | undefined =

@@ -66,7 +66,8 @@ export async function runReload(
   const isManaged = files.every((one) => one.config.inPlace);
   if (reload.by === 'unit' && isManaged && (await staysStopped(ports, reload)))
     return { failure: await writeFiles(files).then(() => undefined, failureOf) };
-  const unit = reload.by === 'unit' && (reload.restart !== undefined || isManaged) ? reload.unit : undefined;
+  const needsHealthCheck = reload.by === 'unit' && (reload.restart !== undefined || isManaged);
+  const unit = needsHealthCheck ? reload.unit : undefined;
   // This must come before the drain, which may stop the program.
   const verify = unit === undefined ? undefined : await prepareRestart(ports, unit, files, when);
   if (typeof verify === 'object') return { failure: verify };

@@ -216,7 +216,8 @@ export function createTokenFiles(
       (key) => before?.[key] !== status[key],
     );
     // A write or reload that is still in progress is not worth an early heartbeat.
-    if (hasStatusChanged && (status.state === 'reloaded' || status.problem !== undefined)) changed.notify();
+    const isReloadedOrHasProblem = status.state === 'reloaded' || status.problem !== undefined;
+    if (hasStatusChanged && isReloadedOrHasProblem) changed.notify();
     if (before?.problem === status.problem) return;
     const fields = { tokenFile: status.name, state: status.state };
     if (status.problem === undefined) log.info('a token file has recovered', fields);

@@ -224,7 +224,8 @@ export class WatchedUnit {
    */
   async #orderFront(files: readonly UnitFile[], facts: UnitFacts): Promise<FrontState | undefined> {
     const { front, onDemand } = this.config;
-    if (front === undefined || (onDemand && this.#call === undefined)) return undefined;
+    const isFrontUnneeded = onDemand && this.#call === undefined;
+    if (front === undefined || isFrontUnneeded) return undefined;
     return this.#ports.systemd.orderFront(front, orderOf(this.memory, files, facts));
   }
 
@@ -279,7 +280,8 @@ export class WatchedUnit {
     const isRenewing = run === undefined && Boolean(this.facts?.settings?.outdated.length) && !this.facts?.obstacle;
     // Only a full observation shows that an operator has reset a tied unit.
     if (listTiedUnitsDown(this.memory).length > 0) return BUSY_MS.otherwise;
-    return isSettled && !isRetryDue && !isRenewing && !this.lacksFront ? SHOW_EVERY_MS : BUSY_MS.otherwise;
+    const isIdle = isSettled && !isRetryDue && !isRenewing && !this.lacksFront;
+    return isIdle ? SHOW_EVERY_MS : BUSY_MS.otherwise;
   }
 
   /**

@@ -106,7 +106,8 @@ export async function readService(
   const isUnknown =
     compose !== undefined && !config && files.some(({ path }) => [...envFiles, `${directory}/.env`].includes(path));
   const withHooks = config && hasHooks(config, service) ? { compose, config } : undefined;
-  if (!always && !hasSecretInSettings && !isUnknown && unmounted.length === 0)
+  const needsComparison = always || hasSecretInSettings || isUnknown || unmounted.length > 0;
+  if (!needsComparison)
     return { wanted: new Map(), actual: [], ...(withHooks && { withHooks, wanted, actual }), unmounted, outdated: [] };
   if (compose === undefined) return unusable('it needs Compose 2.19 or later, as `docker compose`');
   if (config === undefined) return unusable(`\`docker compose config ${service}\` fails`);

@@ -186,7 +186,8 @@ export class Compose implements Supervisor {
     const isIdle = isRestarting || (last?.obstacle === undefined && files.every(({ accepted }) => accepted.length < 2));
     const maxAgeMs = mayRestart && !isRestarting ? CHECK_MAX_AGE_MS.beforeRestart : CHECK_MAX_AGE_MS.otherwise;
     const isAgeIrrelevant = (isIdle && !mayRestart) || isRestarting;
-    if (last?.cacheKey === cacheKey && (isAgeIrrelevant || atMs - last.atMs < maxAgeMs)) return last;
+    const isCacheValid = last?.cacheKey === cacheKey && (isAgeIrrelevant || atMs - last.atMs < maxAgeMs);
+    if (isCacheValid) return last;
     const staleVariables = (await listServerCopies(target.project, files)).filter(({ isStale }) => isStale);
     const checked = {
       ...(await check(target, question, this.#layers)),

@@ -118,7 +118,9 @@ export class DependentWatch {
     const times = composeFiles.map(async (path) => (await stat(path).catch(() => undefined))?.ctimeMs);
     const stamp = (await Promise.all(times)).join();
     const last = this.#projects.get(key);
-    if (last?.stamp === stamp && (!mayRestart || this.#clock.monotonic() - last.atMs < BEFORE_RESTART_MS)) return last;
+    const isCacheValid =
+      last?.stamp === stamp && (!mayRestart || this.#clock.monotonic() - last.atMs < BEFORE_RESTART_MS);
+    if (isCacheValid) return last;
     const compose = await findCompose(target);
     const config =
       (compose && (await readProjectConfig(compose, target))) ??

@@ -57,8 +57,8 @@ export const systemLogFiles: LogFiles = {
     for (const name of names) {
       const uncompressedName = name.replace(COMPRESSED, '');
       // A compressed file is complete only after its original is gone.
-      if (!isRotated(uncompressedName, basename(path)) || (uncompressedName !== name && names.has(uncompressedName)))
-        continue;
+      const isBeingCompressed = uncompressedName !== name && names.has(uncompressedName);
+      if (!isRotated(uncompressedName, basename(path)) || isBeingCompressed) continue;
       const rotated = join(dirname(path), name);
       // Keep a file that has just disappeared in the list, so that the follower notices the change.
       const stat = await statPath(rotated).catch(() => undefined);

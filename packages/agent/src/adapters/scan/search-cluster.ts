@@ -108,7 +108,8 @@ function* partsOf(
   if (hasEnded(object) || status?.completionTime !== undefined) return;
   const isWrittenByAgent = (key: string): boolean => managersOf({ metadata }, key).includes(FIELD_MANAGER);
   for (const [key, text] of Object.entries({ ...data, ...binaryData })) {
-    if (ownKeys !== undefined && (ownKeys.includes(key) || isWrittenByAgent(key))) continue;
+    const isOwnKey = ownKeys !== undefined && (ownKeys.includes(key) || isWrittenByAgent(key));
+    if (isOwnKey) continue;
     yield [key, Buffer.from(text ?? '', isSecret || Object.hasOwn(binaryData, key) ? 'base64' : 'utf8')];
   }
   if (spec !== undefined) yield ['spec', Buffer.from(JSON.stringify(spec))];

@@ -90,8 +90,8 @@ export function searchHost(
       return finish(linkedDirectory !== undefined);
     }
     if (source.process !== undefined) visited.processes.push(source.process);
-    if (listedPath.startsWith('/') && (unitOfFile(listedPath) || isCronFile(listedPath)))
-      visited.launchers.add(listedPath);
+    const isUnitOrCronFile = listedPath.startsWith('/') && (unitOfFile(listedPath) || isCronFile(listedPath));
+    if (isUnitOrCronFile) visited.launchers.add(listedPath);
     const found = pid === undefined ? findIn(source) : findUntracked(pid, () => findIn(source));
     if (found.size > 0) findings.note(found, source.describe());
   }

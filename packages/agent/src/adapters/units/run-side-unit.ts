@@ -138,7 +138,8 @@ export async function removeSideUnit(name: string): Promise<void> {
 function outcomeOf({ ExecMainCode, ExecMainStatus, Result = 'unknown' }: Readonly<Record<string, string>>): RunOutcome {
   const status = Number(ExecMainStatus);
   if (ExecMainCode === '2' || ExecMainCode === '3') return { kind: 'killed' };
-  return ExecMainCode === '1' && (status < 200 || status > 245)
+  const hasCommandExited = ExecMainCode === '1' && (status < 200 || status > 245);
+  return hasCommandExited
     ? { kind: 'exited', status }
     : { kind: 'not_started', cause: `systemd could not start it (${Result}, status ${status})` };
 }
