@@ -126,8 +126,8 @@ async function planUnit(context: Context, setup: AgentSetup, id: string, request
   await assertNoTlsBehindFront(context, setup, found);
   const { sources, reloadedFiles = [], isOnlyChecked } = found;
   // The unit receives all its secrets through a reload or a set command, so it never needs a restart.
-  if (sources.length === 0 && (reloadedFiles.length > 0 || isOnlyChecked))
-    return { ...(await planFiles(context, setup, reloadedFiles, {})), request, setup };
+  const needsNoRestart = sources.length === 0 && (reloadedFiles.length > 0 || isOnlyChecked);
+  if (needsNoRestart) return { ...(await planFiles(context, setup, reloadedFiles, {})), request, setup };
 
   const survey = await planPlaces(context, setup, found);
   const lines = await planListLines(context, survey);

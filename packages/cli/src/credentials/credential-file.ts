@@ -187,7 +187,8 @@ function openVariables(
       file,
     );
   if (file.isConfig && variable === undefined) return { parse: (answers) => parseConfig(file, answers) };
-  if (all.size > 0 && (variable === undefined || variable.includes(',')))
+  const selectsAllOrSeveral = variable === undefined || variable.includes(',');
+  if (all.size > 0 && selectsAllOrSeveral)
     return { parse: (answers) => parseVariables(all, variable?.split(','), answers) };
   const text = textOf(read(variable));
   const login = new Map(

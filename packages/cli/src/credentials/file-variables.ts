@@ -79,7 +79,8 @@ async function readByFormat(path: string, text: string, plain: FileVariables): P
   const config = await readAppConfig(text, format);
   if ('problem' in config) {
     // Many custom formats resemble YAML or INI, so a failure to parse a guessed format is not an error.
-    if (unambiguous.length > 0 || (byName === undefined && format !== 'json')) return plain;
+    const isUncertainGuess = byName === undefined && format !== 'json';
+    if (unambiguous.length > 0 || isUncertainGuess) return plain;
     throw usageError(
       `cannot read line ${config.line} of ${printable(path)}: ${config.problem}`,
       'Check that this is the file that the program reads, and that the copy is complete.',
@@ -152,7 +153,8 @@ function findFormatByName(name: string, text: string): ConfigFormat | undefined 
 
 /** Guesses the format from the text. Returns `undefined` for an environment file or an unknown format. */
 function findFormatByContent(name: string, text: string, hasVariables: boolean): ConfigFormat | undefined {
-  if (hasVariables && (/(?:^|\.)env(?:rc)?(?:\.|$)|\.sh$/i.test(name) || text.startsWith('#!'))) return undefined;
+  const isEnvFileOrScript = hasVariables && (/(?:^|\.)env(?:rc)?(?:\.|$)|\.sh$/i.test(name) || text.startsWith('#!'));
+  if (isEnvFileOrScript) return undefined;
   if (/^(?:\s*\/\/.*\n)*\s*\{\s*(?:"|\/[/*])/.test(text)) return 'json';
   if (/^\[\[?[A-Za-z][\w. "-]*\]\]?[ \t]*(?:[#;].*)?$/m.test(text)) return 'ini';
   // A file with a block in braces is not YAML, although the settings around the block may look like YAML.

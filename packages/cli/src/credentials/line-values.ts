@@ -140,7 +140,8 @@ const COMPUTED = 'the program computes it';
 const UNCLEAR_END = 'programs disagree about where it ends';
 
 function findInLine(line: string, syntax: Syntax): RawValue[] {
-  if (RECORD.test(line) && !syntax.isPython && !syntax.isXml && !syntax.hasBraces) return findInRecord(line);
+  const mayHaveRecords = !syntax.isPython && !syntax.isXml && !syntax.hasBraces;
+  if (RECORD.test(line) && mayHaveRecords) return findInRecord(line);
   const elements = [...line.matchAll(ELEMENT)].map(([, key = '', text = '']) => ({ key, text: text.trim() }));
   const rest = line.replaceAll(ELEMENT, (element) => element.slice(0, element.indexOf('>') + 1));
   return [...findInWords(rest, syntax, false), ...elements];
@@ -176,7 +177,8 @@ function findInWords(line: string, syntax: Syntax, isQuoted: boolean): RawValue[
     const before = line.slice(Math.max(0, match.index - 40), match.index);
     const word = { text: double ?? single ?? whole, quote, before, after: line.slice(match.index + whole.length) };
     const isFirst = match.index === 0;
-    if (quote === '' && /^(?:#|\/\/)/.test(whole) && !isQuoted && !syntax.isXml) break;
+    const startsComment = quote === '' && /^(?:#|\/\/)/.test(whole) && !isQuoted && !syntax.isXml;
+    if (startsComment) break;
     if (quote === '' && SEPARATOR.test(whole)) {
       isAssigned = true;
       continue;
@@ -247,7 +249,8 @@ function findInWord(
       : findInWord(name, inner, syntax, false, isWholeLine);
   }
   const isSyntax = quote === '' && (syntax.isPython || syntax.isXml || /^\W*$|^[\w.-]+[=:]$/.test(text));
-  return isSyntax || (isFirst && after !== '') ? [] : [readWord(key, word, syntax, mayExtendToLineEnd)];
+  const isLeadingKey = isFirst && after !== '';
+  return isSyntax || isLeadingKey ? [] : [readWord(key, word, syntax, mayExtendToLineEnd)];
 }
 
 /**
@@ -266,8 +269,8 @@ function readWord(
     if (syntax.isPython && /^\s*[^\s,)}\]#]/.test(after)) return withProblem(COMPUTED);
     // The string is the second part of a concatenation, or a formatted string.
     if (syntax.isPython && /(?:["'+%]\s*|\b(?:fr?|rf))$/i.test(before)) return withProblem(COMPUTED);
-    if (quote === '"' && /\$[A-Za-z_(]|`/.test(text) && !syntax.isPython && !syntax.isXml)
-      return withProblem('the program may replace a variable in it');
+    const mayBeExpanded = quote === '"' && /\$[A-Za-z_(]|`/.test(text) && !syntax.isPython && !syntax.isXml;
+    if (mayBeExpanded) return withProblem('the program may replace a variable in it');
     // MPD appends the permissions to a password, as in `PASSWORD@read,add`.
     return { key, text: text.replace(/@(?:(?:read|add|control|player|admin),?)+$/, '') };
   }
@@ -303,9 +306,8 @@ function findMarkup(written: string, isXml: boolean): string | undefined {
 function findProblem(value: string, isXml: boolean): string | undefined {
   if (value.includes(UNDECODED)) return 'the value is not UTF-8';
   if (/\$\{|\{\{.*\}\}|%\(\w+\)s|^\{\w+\}$/.test(value)) return 'the program replaces it with another value';
-  return !isXml && (/\\|%%/.test(value) || decodeEntities(value) !== value)
-    ? 'it contains an escape sequence'
-    : undefined;
+  const hasEscape = !isXml && (/\\|%%/.test(value) || decodeEntities(value) !== value);
+  return hasEscape ? 'it contains an escape sequence' : undefined;
 }
 
 function decodeEntities(text: string): string {

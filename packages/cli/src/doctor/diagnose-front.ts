@@ -113,13 +113,14 @@ function diagnosePath(observed: ObservedFront, { firewalls }: ObservedKernel): F
   const { plan, server, front, pathFault, trialFailure } = observed;
   const finding = { code: 'front_path_broken', about: plan.unit };
   const fault = pathFault ?? (trialFailure?.code === 'front_path_broken' ? trialFailure.cause : undefined);
-  if (deniesLoopback(server) && (fault !== undefined || front['ActiveState'] !== 'active'))
+  const isFrontFailing = fault !== undefined || front['ActiveState'] !== 'active';
+  if (deniesLoopback(server) && isFrontFailing)
     return {
       ...finding,
       text: 'This unit’s IPAddressDeny blocks loopback, which the front uses to connect to the unit.',
       remedy: `systemctl set-property ${shellWord(plan.unit)} IPAddressAllow=localhost`,
     };
-  if (deniesLoopbackInterface(server) && (fault !== undefined || front['ActiveState'] !== 'active'))
+  if (deniesLoopbackInterface(server) && isFrontFailing)
     return {
       ...finding,
       text: 'This unit’s RestrictNetworkInterfaces blocks loopback, which the front uses to connect to the unit. Allow the interface lo in that setting.',

@@ -92,7 +92,8 @@ function explainRequirepass(
   const server = servers.find(({ container }) => requirepassOf(container) === password);
   const [present] = findNames(variables, password);
   const variable = present ?? `${prefixOf(name)}PASSWORD`;
-  if (server === undefined || (present === undefined && variables.get(variable)?.value)) return undefined;
+  const isVariableTaken = present === undefined && variables.get(variable)?.value;
+  if (server === undefined || isVariableTaken) return undefined;
   return { role: { kind: 'requirepass', unit: server.unit, variable }, missing: present ? [] : [[variable, password]] };
 }
 

@@ -22,10 +22,9 @@ export function readProxy(options: RunOptions, args: readonly string[] = []): Pr
   const ports = readPorts('--listen', options.listen, options, args);
   check('trusted_proxies', '--trusted-proxy', trustedProxies);
   for (const path of exemptPaths) checkPath(path);
-  if (
-    (tlsCert === undefined) !== (tlsKey === undefined) ||
-    (tlsCert !== undefined && options.tlsIdentity !== undefined)
-  )
+  const isPairIncomplete = (tlsCert === undefined) !== (tlsKey === undefined);
+  const hasTwoTlsSources = tlsCert !== undefined && options.tlsIdentity !== undefined;
+  if (isPairIncomplete || hasTwoTlsSources)
     throw usageError('specify either --tls-cert with --tls-key, or --tls-identity');
   return {
     ...ports,

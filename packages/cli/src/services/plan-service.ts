@@ -64,7 +64,8 @@ export function planService(setup: AgentSetup, wanted: WantedService): ServicePl
       `Specify how to reload it, for example with \`${proxies[proxy].reloadFlag}\`.`,
     );
   const account = setup.hasSystemd && reload.by === 'unit' ? proxies[proxy].packaged.group : undefined;
-  if (account !== undefined && owner !== account && (group !== account || (tokenFile.mode & 0o040) === 0)) {
+  const isReadableByGroup = group === account && (tokenFile.mode & 0o040) !== 0;
+  if (account !== undefined && owner !== account && !isReadableByGroup) {
     const hint = 'Keep the default group and mode. Give another program its own token file with --send-only.';
     throw usageError(`the user ${account} could not read the files that the proxy needs to start`, hint);
   }
@@ -142,7 +143,8 @@ function assertComplete(wanted: WantedService): void {
   parseSetting('name', name);
   const roles = countRoles(settings);
   const restarts = settings['restart_unit'] !== undefined;
-  if (roles > 1 || (roles === 0 && !restarts && wanted.isKey !== true)) {
+  const lacksRequiredRole = roles === 0 && !restarts && wanted.isKey !== true;
+  if (roles > 1 || lacksRequiredRole) {
     const hint =
       'Use --url for a service that checks the token, and --send-only for a program that only sends it. A key that signs or encrypts needs neither flag, once the agent has received the key.';
     throw usageError('specify one of --url, --probe-command and --send-only', hint);

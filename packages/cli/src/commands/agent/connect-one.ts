@@ -112,7 +112,8 @@ async function offerRestartInstead(
     [TRIAL_REJECTED, RELOAD_TERMINATES].includes(String(error.details['cause']));
   const { reloadUnit, reloadPidFile, reloadCommand } = request.options;
   const hasChosenReload = (reloadUnit ?? reloadPidFile ?? reloadCommand) !== undefined;
-  if (!isReloadFailure || plan.kind !== 'files' || request.target.unit === undefined || hasChosenReload) throw error;
+  const canRestartInstead = plan.kind === 'files' && request.target.unit !== undefined && !hasChosenReload;
+  if (!isReloadFailure || !canRestartInstead) throw error;
   const advice = 'If the server reloads on a signal or through a command, pass --reload-pid-file or --reload-command.';
   if (!mayAsk(context, options)) {
     const hint = `${errorTable.secondary_unproven.hint} ${advice} If it reads its tokens only at startup, repeat the command with --restart.`;

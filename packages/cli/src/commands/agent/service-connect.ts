@@ -170,7 +170,8 @@ export const connectVerb: Verb = defineVerb<ConnectOptions>({
         'without a terminal, or with --yes, you must specify the programs to connect',
         'Run `rollcall service connect --dry-run` to print the command for each program.',
       );
-    if ((only === undefined || only.unit !== undefined) && context.io.configFiles.uid !== 0)
+    const mayConnectUnit = only === undefined || only.unit !== undefined;
+    if (mayConnectUnit && context.io.configFiles.uid !== 0)
       throw usageError('only root can connect a unit', 'Repeat the command with sudo.');
     if (options.check !== undefined && context.io.configFiles.uid !== 0)
       throw usageError('only root can set a check command', 'Repeat the command with sudo.');

@@ -169,6 +169,8 @@ const add = defineVerb<AddOptions>({
         exit: 3,
         failure: new RollcallError('token_file_missing'),
       };
+    // Omit the probe's result if the proxy has yet to load its changed files, or if all is well and there is no URL.
+    const omitsProbe = changes.proxyChanged || (check.ok && check.url === null);
     const text = [
       headline,
       isKey
@@ -177,8 +179,7 @@ const add = defineVerb<AddOptions>({
       ...((owner ?? group) === undefined
         ? ['Only the agent’s user and group can read it. For others, add --owner or --group.']
         : []),
-      // Omit the probe's result if the proxy has yet to load its changed files, or if all is well and there is no URL.
-      ...(changes.proxyChanged || (check.ok && check.url === null) ? [] : ['', ...formatCheck(check, view)]),
+      ...(omitsProbe ? [] : ['', ...formatCheck(check, view)]),
       ...(check.ok && !changes.proxyChanged && !hasSteps ? [] : formatNextSteps(setup, plan, options, view)),
     ];
     return { json, text, notes: hasRole || isKey ? [] : [UNPROBED] };

@@ -209,8 +209,8 @@ export async function guardPlainKeys(
     const places = placesOf(own, key.secret);
     const list = key.assignment.list?.variable;
     const variable = [...unit.variables.keys()].find((name) => name !== list && isVariable(unit, places, name));
-    if (variable === undefined || (list !== undefined && own.some(({ withList }) => !withList.includes(key.secret))))
-      continue;
+    const lacksListSetting = list !== undefined && own.some(({ withList }) => !withList.includes(key.secret));
+    if (variable === undefined || lacksListSetting) continue;
     const paths = own.map(({ path }) => path);
     await guardUnitKey(context, unit, paths, { ...key, variable }, options);
     verified.push(key.secret);

@@ -141,7 +141,8 @@ function chooseReload(
       ? unitIdOf(reload.unit) === unitId && !reload.restart
       : reload !== undefined && secondary !== undefined,
   );
-  if (unitId !== undefined && (earlier !== undefined || hasReload) && !isRestarted) {
+  const isConnectedWithReload = (earlier !== undefined || hasReload) && !isRestarted;
+  if (unitId !== undefined && isConnectedWithReload) {
     if (!wantsRestart) return {};
     throw refuseCheck(
       `${unitId} is already connected, and set to reload instead of restart`,

@@ -157,7 +157,10 @@ export function describeServer(
 function toCheckable({ secret, versions, assignment }: HeldSecret, copies: Copies): Secret[] {
   const token = versions.find(({ version }) => version === assignment.send)?.token;
   const { isKey = false, list, mayEncrypt } = assignment;
-  if (!token || secretOf(token) !== token || (isKey && (list !== undefined || mayEncrypt))) return [];
+  if (!token) return [];
+  const hasSeveralFields = secretOf(token) !== token;
+  const isUnsupportedKey = isKey && (list !== undefined || mayEncrypt);
+  if (hasSeveralFields || isUnsupportedKey) return [];
   const users = copies.flatMap((copy) => (copy.secret === secret && userOfHash(copy.name)) || []);
   return [{ secret, token, wrong: withWrongSecret(token), isKey, users: [...new Set(users)] }];
 }

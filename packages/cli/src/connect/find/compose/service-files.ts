@@ -53,7 +53,10 @@ export function findFilesOf(target: ComposeTarget): typeof findFiles {
       const real = await realPathOf(context, path);
       const content = await readIfFile(context, path);
       const isGiven = given.includes(path);
-      if (files.has(real) || (!isGiven && (kindOfFile(path, content) || isWithin(real, home)))) continue;
+      if (files.has(real)) continue;
+      // Unless the operator specifies them, ignore Rollcall's own files, and logs, caches, databases and binaries.
+      const isIgnored = !isGiven && (kindOfFile(path, content) || isWithin(real, home));
+      if (isIgnored) continue;
       const isMounted = mounted.some((one) => isWithin(real, one));
       const secrets = secretsIn(content, held).filter((one) => isMounted || secretsInSettings.includes(one));
       if (isGiven && !isMounted && secrets.length === 0)
