@@ -126,8 +126,12 @@ function decode(bytes: Uint8Array, fatal: boolean): string | undefined {
 
 /** Detects the encoding from a byte-order mark or, without one, from zero bytes in the first two characters. */
 function encodingOf([a, b, c, d]: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' {
-  if ((a === 0xff && b === 0xfe) || (a !== 0 && b === 0 && d === 0)) return 'utf-16le';
-  return (a === 0xfe && b === 0xff) || (a === 0 && b !== 0 && c === 0) ? 'utf-16be' : 'utf-8';
+  const hasLittleEndianMark = a === 0xff && b === 0xfe;
+  const hasLittleEndianZeros = a !== 0 && b === 0 && d === 0;
+  if (hasLittleEndianMark || hasLittleEndianZeros) return 'utf-16le';
+  const hasBigEndianMark = a === 0xfe && b === 0xff;
+  const hasBigEndianZeros = a === 0 && b !== 0 && c === 0;
+  return hasBigEndianMark || hasBigEndianZeros ? 'utf-16be' : 'utf-8';
 }
 
 /**

@@ -154,6 +154,7 @@ export function idOf({ kind, name }: Pick<Item, 'kind' | 'name'>): string {
   return `${kind}:${name}`;
 }
 
+/** Returns whether the checklist item has no outcome yet. */
 export function isOpen({ outcome }: Item): boolean {
   return outcome === undefined;
 }

@@ -29,6 +29,7 @@ export interface Decisions {
   readonly done?: readonly string[] | undefined;
 }
 
+/** Returns whether the operator has specified any host to trust or evict, or any item to mark as done. */
 export function hasDecisions({ trust = [], evict = [], done = [] }: Decisions): boolean {
   return trust.length + evict.length + done.length > 0;
 }
@@ -149,11 +150,11 @@ export function planCompromise(before: Compromise, facts: Facts, decisions: Deci
 
   // Until a login was replaced, the intruder could use it to read each new version, so all current versions count as
   // leaked.
-  const readSince = listed.flatMap((item) =>
-    (item.kind === 'issuer-login' || item.kind === 'store-login') && isOpen(item) && done.has(idOf(item))
-      ? secretItem(item.secret, Infinity, facts)
-      : [],
-  );
+  const readSince = listed.flatMap((item) => {
+    const isLogin = item.kind === 'issuer-login' || item.kind === 'store-login';
+    const isNewlyReplacedLogin = isLogin && isOpen(item) && done.has(idOf(item));
+    return isNewlyReplacedLogin ? secretItem(item.secret, Infinity, facts) : [];
+  });
   const outcomeOf = (item: Item): Outcome | undefined => {
     const atMs = facts.nowMs;
     if (item.kind === 'host' && facts.evicted.has(item.name)) return { how: 'evicted', by, atMs };

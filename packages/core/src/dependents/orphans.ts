@@ -119,7 +119,8 @@ export function decideDeparture(before: readonly Orphan[], host: DepartingHost):
  */
 export function isEndedBy({ kind, sinceMs, version }: Orphan, rotation: Rotation): boolean {
   const { phase, reason, terms, startedAtMs, to } = rotation;
-  if (kind !== 'service' || phase !== 'done' || reason !== 'planned' || terms.deadlineMs !== null) return false;
+  const isPlannedWithoutDeadline = reason === 'planned' && terms.deadlineMs === null;
+  if (kind !== 'service' || phase !== 'done' || !isPlannedWithoutDeadline) return false;
   return version === undefined ? sinceMs <= startedAtMs : version < to;
 }
 

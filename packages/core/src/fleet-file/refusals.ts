@@ -62,7 +62,9 @@ function findBrokenReferences({ wanted, hub, changes }: Attempt): FileProblem[] 
       const path = pathOf(entry);
       if (actions.get(idOf(target)) === 'remove')
         return { path, text: `needs the ${kind} ${name}, which --prune would remove` };
-      if (!actions.has(idOf(entry)) || known.has(idOf(target)) || (kind === 'host' && hub.hosts.has(name))) return [];
+      const isUnchanged = !actions.has(idOf(entry));
+      const targetExists = known.has(idOf(target)) || (kind === 'host' && hub.hosts.has(name));
+      if (isUnchanged || targetExists) return [];
       return { path, text: `unknown ${kind} ${name}; correct the name, or add it under \`${sectionOf(target)}\`` };
     }),
   );
@@ -71,7 +73,8 @@ function findBrokenReferences({ wanted, hub, changes }: Attempt): FileProblem[] 
 /** Returns why the change is forbidden, or `undefined` if it is allowed. */
 function findMistake(change: Change, attempt: Attempt): string | undefined {
   const { kind, action, name, key, before } = change;
-  if (kind === 'operator' && (action === 'remove' || change.revokesToken)) {
+  const revokesOperatorToken = kind === 'operator' && (action === 'remove' || change.revokesToken);
+  if (revokesOperatorToken) {
     if (name === attempt.self) return 'would revoke your own token; let another admin apply this';
     if (isAdmin(before) && !keepsAdmin(attempt))
       return `would leave no admin with a token; add another admin first, or run \`rollcall operator remove ${name}\``;
@@ -91,8 +94,8 @@ function findDataLoss({ kind, action, name, key }: Change, { wanted, dataNeedOf 
   if (kind === 'secret' && action === 'remove' && !mayLoseKey(dataNeedOf(name), { by: 'prune' }))
     return `is never pruned, because stored data may need it; add it to the file, or run \`rollcall secret delete ${name}\``;
   const next = findNamed(wanted.secrets, name) ?? {};
-  if (kind !== 'declaration' || key !== 'use' || dataNeedOf(name) !== 'declared' || chooseProfile(next).keepsVersions)
-    return undefined;
+  const changesUse = kind === 'declaration' && key === 'use';
+  if (!changesUse || dataNeedOf(name) !== 'declared' || chooseProfile(next).keepsVersions) return undefined;
   // The hub refuses to declare a signing key without these flags. A fleet file may come from someone else, so only
   // plain words are copied into the suggested command.
   const needed = chooseProfile(next).takes.includes('lifetime') ? (['lifetime', 'format'] as const) : [];

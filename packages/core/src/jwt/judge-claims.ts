@@ -82,7 +82,8 @@ export function judgeClaims(
   // managed identity.
   const isPrincipal = selectsAzurePrincipals(rule) && read('resource').length === 0;
   // A user can have an application role too. Only the JWTs of service principals repeat `oid` in `sub`.
-  if (isPrincipal && (claims['oid'] === undefined || claims['sub'] !== claims['oid']))
+  const repeatsOidInSub = claims['oid'] !== undefined && claims['sub'] === claims['oid'];
+  if (isPrincipal && !repeatsOidInSub)
     return { cause: 'wrong_claim', detail: 'sub differs from oid, so the JWT is not that of a managed identity' };
   for (const { claim, values } of isPrincipal ? rule.claims : rule.claims.concat(preset?.required ?? [])) {
     const found = read(claim);

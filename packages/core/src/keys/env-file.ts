@@ -109,7 +109,8 @@ function readAssignment(text: string, at: number): Assignment | undefined {
   const isShell = keyword !== undefined;
   const found = { name, isSpaced, end: valueEnd + rest.length };
   if (written.includes(UNDECODED)) return { ...found, reading: ambiguousReading('the value is not UTF-8') };
-  if (!isShell && (semicolon !== undefined || written.endsWith(';'))) {
+  const endsWithSemicolon = semicolon !== undefined || written.endsWith(';');
+  if (!isShell && endsWithSemicolon) {
     return { ...found, reading: ambiguousReading('a shell drops the final semicolon, but systemd and Docker keep it') };
   }
   const isQuoted = (single ?? double) !== undefined;

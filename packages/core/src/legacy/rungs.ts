@@ -49,9 +49,11 @@ export const openRule: RungRule = Object.freeze({ isAccepted: true, reason: 'Acc
 /** The prefix of the name of a "closing", which is the rotation that disables a rung. */
 export const CLOSING = 'rung:';
 
+/** Returns whether the value is the name of a rung. */
 export const isRung = (text: unknown): text is Rung => rungs.some((rung) => rung === text);
 /** Returns the rung's strength, where 0 is the weakest. */
 export const heightOf = (rung: Rung): number => rungs.indexOf(rung);
+/** Returns the rungs that are stronger than this one, from the weakest to the strongest. */
 export const rungsAbove = (rung: Rung): readonly Rung[] => rungs.slice(heightOf(rung) + 1);
 /** Returns the name of the rotation that disables the rung. */
 export const closingOf = (rung: Rung): string => CLOSING + rung;

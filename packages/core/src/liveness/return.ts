@@ -63,7 +63,9 @@ export function decideReturn(
   if (status === 'suspended' || status === 'banned') return status;
   const incarnation = row?.incarnation ?? 0;
   const hasEnded = status === 'evicted' || status === 'removed';
-  if (!hasEnded && incarnation === ticket.incarnation && (status === 'active' || row?.hasPin === true)) return 'known';
+  const isSameLiveIncarnation = !hasEnded && incarnation === ticket.incarnation;
+  const isActiveOrPinned = status === 'active' || row?.hasPin === true;
+  if (isSameLiveIncarnation && isActiveOrPinned) return 'known';
   // An eviction has already increased the incarnation of the row.
   const lastKnown = status === 'evicted' ? incarnation - 1 : incarnation;
   const isLost =

@@ -64,7 +64,8 @@ function evaluateUse(
   if (version === staying) return ORDINARY;
   const isAccepted = accepted.includes(version);
   if (isAccepted && isSwitchOpen(phase)) return ORDINARY;
-  if (isUnsettled || (isAccepted && phase === undefined))
+  const isAcceptedOutsideRotation = isAccepted && phase === undefined;
+  if (isUnsettled || isAcceptedOutsideRotation)
     return { state: 'warn', note: isAmbiguous ? 'May not have switched' : 'Has not switched' };
   return { state: 'unseen', note: 'Not seen since the switch' };
 }

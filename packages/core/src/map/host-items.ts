@@ -195,7 +195,8 @@ function evaluateHealth({ health, problem, isAccepted }: Dependent, host: Mapped
 
 /** Returns a problem if the host has had time to switch, and `version` is unknown or is not the one it should send. */
 function evaluateVersion(version: number | undefined, host: MappedHost | undefined): Remark {
-  if (!host?.isDue || (version !== undefined && version === host.wanted?.send)) return ORDINARY;
+  const sendsWantedVersion = version !== undefined && version === host?.wanted?.send;
+  if (!host?.isDue || sendsWantedVersion) return ORDINARY;
   return version === undefined
     ? { state: 'unseen', note: 'Version not proven' }
     : { state: 'late', note: 'Has not switched' };

@@ -162,13 +162,15 @@ export function decideLockout(
   if (isKnown && row.status === 'evicted') return lockout.state === 'banned' && row.banned === 0 ? 'evict' : null;
   // A pool host that is no longer locked out is removed instead of evicted, because an eviction would prevent its
   // successor from using the name.
+  const isReleasedPoolHost = isSelfJoined && !keepsOut(lockout);
   if (isKnown && row.incarnation < lockout.endedBelow)
-    return lockout.state === 'removed' || (isSelfJoined && !keepsOut(lockout)) ? 'remove' : 'evict';
+    return lockout.state === 'removed' || isReleasedPoolHost ? 'remove' : 'evict';
   if (!keepsOut(lockout)) return null;
   const wasAddedAgain = row !== undefined && row.incarnation > lockout.incarnation && !isSelfJoined;
   // Adding the host again overrides a lockout, except for a ban: the hub would have refused to add a banned host.
   if (wasAddedAgain && lockout.state !== 'banned') return null;
-  if (lockout.state === 'suspended' && (wasResumed || (isKnown && row.status !== 'active'))) return null;
+  const needsNoSuspension = wasResumed || (isKnown && row.status !== 'active');
+  if (lockout.state === 'suspended' && needsNoSuspension) return null;
   if (!isUndisputed) return 'wait';
   if (!isKnown) return 'bar';
   return lockout.state === 'suspended' ? 'suspend' : 'evict';

@@ -59,7 +59,8 @@ export function recordCredentials(record: RecordedCredentials, seen: Credentials
     const rules = { ...policies.get(scope) };
     for (const method of authMethods) {
       const rule = stored[method] ?? null;
-      if (rule !== 'unreadable' && (rule !== null || method in rules)) rules[method] = rule;
+      const hasOrHadRule = rule !== null || method in rules;
+      if (rule !== 'unreadable' && hasOrHadRule) rules[method] = rule;
     }
     if (Object.keys(rules).length > 0) policies.set(scope, rules);
   }

@@ -33,7 +33,8 @@ export function parseRanges(typed: string): Range[] | undefined {
   const [times = '', fromHour = 0, fromMinute = 0, toHour = 24, toMinute = 0] = TIMES.exec(text) ?? [];
   const from = Number(fromHour) * 60 + Number(fromMinute);
   const to = Number(toHour) * 60 + Number(toMinute);
-  if (text === '' || from >= DAY_MINUTES || to > DAY_MINUTES || from === to) return undefined;
+  const hasInvalidTimes = from >= DAY_MINUTES || to > DAY_MINUTES || from === to;
+  if (text === '' || hasInvalidTimes) return undefined;
   const length = to > from ? to - from : to + DAY_MINUTES - from;
   const days = parseDays(text.slice(0, text.length - times.length) || 'mon-sun');
   return days?.map((day) => ({ start: day * DAY_MINUTES + from, length }));
@@ -64,7 +65,8 @@ export function joinSplitRanges(
     // Do not join `Sat, Sun, Mon-Fri 18:00-22:00`. Nobody would list all seven days in one range, so these are separate
     // ranges.
     const isRestOfWeek = count(ownDays) > 1 && count(`${days.join(',')},${ownDays}`) === DAYS.length;
-    if (days.length === 0 || !mayBePiece(at) || isRestOfWeek || !parseRanges(joined)) ranges.push(...days, item);
+    const staysSeparate = days.length === 0 || !mayBePiece(at) || isRestOfWeek || !parseRanges(joined);
+    if (staysSeparate) ranges.push(...days, item);
     else {
       ranges.push(joined);
       notes.push(`"${joined}" is read as one range. For whole days, write "${days.join(',')} 00:00-24:00".`);

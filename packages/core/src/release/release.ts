@@ -137,6 +137,7 @@ export function parseManifest(value: JsonValue | undefined): ReleaseManifest {
   })(value, 'manifest');
 }
 
+/** Returns the name of a release file, `rollcall-VERSION-PLATFORM.release`. */
 export function releaseFileName({ version, platform }: ReleaseName): string {
   return `rollcall-${version}-${platform}.release`;
 }

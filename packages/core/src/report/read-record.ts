@@ -16,10 +16,15 @@ export interface LogRecord {
   readonly details: Fields;
 }
 
+/** Returns a shallow copy of an object, or an empty object for any other value. */
 export const fieldsOf = (value: unknown): Fields => (typeof value === 'object' ? { ...value } : {});
+/** Returns the value if it is a string, and otherwise `null`. */
 export const textOrNull = (value: unknown): string | null => (typeof value === 'string' ? value : null);
+/** Returns the value if it is a string, and otherwise the empty string. */
 export const textOf = (value: unknown): string => textOrNull(value) ?? '';
+/** Returns the items of an array as `textOf` reads them, or an empty array for any other value. */
 export const textsOf = (value: unknown): string[] => (Array.isArray(value) ? value.map(textOf) : []);
+/** Returns the value if it is a safe integer, and otherwise 0. */
 export const numberOf = (value: unknown): number => (Number.isSafeInteger(value) ? Number(value) : 0);
 
 /** Converts a parsed line of the audit log to a `LogRecord`. The members of `details` are not checked. */

@@ -65,8 +65,9 @@ export class RecordSelection {
   #addStep(record: LogRecord): void {
     const { action, target } = record;
     const leg = this.legs.find(([start]) => start.target === target);
+    const isFirstPassOrFollowsIt = target === this.#id || this.legs.length > 0;
     if (leg !== undefined) leg.push(record);
-    else if (action === 'rotation.started' && (target === this.#id || this.legs.length > 0)) this.legs.push([record]);
+    else if (action === 'rotation.started' && isFirstPassOrFollowsIt) this.legs.push([record]);
   }
 
   #addRelated(record: LogRecord): void {

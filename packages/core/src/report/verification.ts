@@ -131,8 +131,9 @@ export function findVerificationGaps(rotation: FinishedRotation): VerificationGa
   const refusals = last?.refusals ?? null;
   const isUntested = rotation.kind === 'token' && refusals !== null && !hasTestedService(refusals.rows);
   const hasOmittedRows = decisive.some((one) => one.risks.omitted + (one.refusals?.omitted ?? 0) > 0);
+  const lacksRefusals = hasServers && refusals === null;
   const gaps: VerificationGap[] = [
-    ...(isRecorded && (refusals !== null || !hasServers) ? [] : NOT_RECORDED),
+    ...(isRecorded && !lacksRefusals ? [] : NOT_RECORDED),
     ...(isUntested ? [{ code: 'no_service' } as const] : []),
     ...gapIfAny('health_only', groupOf(isUntested ? [] : (rotation.healthOnly ?? []))),
     ...gapIfAny('paused', groupOf(rotation.paused ?? [])),

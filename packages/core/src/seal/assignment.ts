@@ -136,8 +136,9 @@ export function parseAssignment(json: JsonValue | undefined): Assignment {
   // Only a removal may have an empty list: it must never mean that every version is accepted.
   const isDropped = send === NOTHING && accept.length === 0 && !isMaster;
   if (!isDropped && !accept.some(({ version }) => version === send)) throw decode.malformed('send');
+  const mayListRefused = !isMaster && !isDropped;
   // A version that is both accepted and refused would be ambiguous.
-  if (refuse !== undefined && (isMaster || isDropped || repeatsVersion([...accept, ...refuse])))
+  if (refuse !== undefined && (!mayListRefused || repeatsVersion([...accept, ...refuse])))
     throw decode.malformed('refuse');
   parseInstant(issuedAt);
   return assignment;

@@ -100,6 +100,7 @@ export class HostKeyPair {
   }
 }
 
+/** Returns a new host key pair of the suite, derived from the bytes that `random` provides. */
 export function generateHostKey(random: Random, suite: HostKeySuite = 'x-wing'): HostKeyPair {
   return new HostKeyPair(suite, kems[suite].derivePrivate(random(PRIVATE_KEY_BYTES)));
 }
@@ -113,6 +114,7 @@ export function parseHostPublicKey(key: { readonly suite?: unknown; readonly pub
   return new HostPublicKey(bytes);
 }
 
+/** Returns whether the value is the name of a supported suite. */
 export function isHostKeySuite(name: unknown): name is HostKeySuite {
   return name === 'x-wing' || name === 'x25519';
 }

@@ -67,7 +67,8 @@ export function keepLongWords(text: Buffer, shortest: number, cuts: Cuts): LongW
   for (let from = findLongWord(text, view, 0, shortest); from !== -1; ) {
     const to = endWithWrappedLines(text, view, from);
     const output = includesEscape(text, view, from, to) ? escaped : literal;
-    if (output.length === 0 && (from > 0 || !cuts.atStart)) output.bytes[output.length++] = 0;
+    const needsLeadingDelimiter = output.length === 0 && (from > 0 || !cuts.atStart);
+    if (needsLeadingDelimiter) output.bytes[output.length++] = 0;
     append(text, view, from, to, output);
     if (to < text.length || !cuts.atEnd) output.bytes[output.length++] = 0;
     from = findLongWord(text, view, to + 1, shortest);

@@ -62,7 +62,8 @@ export function createGrouping<Row extends Groupable>(): Grouping<Row> {
     const pattern = patternOf(row);
     const alike = patterns.get(pattern) ?? { count: 0 };
     patterns.set(pattern, alike);
-    const urgency = row.accepted === undefined && (needsFix(row) || row.stuckSince !== undefined) ? 1 : 0;
+    const needsAttention = row.accepted === undefined && (needsFix(row) || row.stuckSince !== undefined);
+    const urgency = needsAttention ? 1 : 0;
     const tally: Tally = {
       latest: row,
       earliestAt: row.at,

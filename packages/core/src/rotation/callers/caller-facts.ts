@@ -140,7 +140,8 @@ function hasPodEnded({ workload, call, oldRuns, hasSwitched }: OldCaller, terms:
   const endMs = terms.pods?.endOf(call);
   // A pod that sent both versions may have contained two programs. Only a complete later run of a CronJob shows that
   // all of them have switched.
-  if (endMs === undefined || (hasSwitched && call.pod !== undefined)) return false;
+  const mayHaveTwoPrograms = hasSwitched && call.pod !== undefined;
+  if (endMs === undefined || mayHaveTwoPrograms) return false;
   const sinceMs = hasSwitched ? endMs + datingLagMs(call.verifier) : -Infinity;
   return workload.switched.some(
     (one) => one.address === call.address && lastCallOf(one).atMs >= sinceMs && endsAfter(one.runs, oldRuns),

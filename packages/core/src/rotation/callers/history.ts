@@ -72,6 +72,7 @@ export function wasBehindIn(rotation: Rotation | undefined, { runs }: History): 
   return runs.some(({ during, wasRetiring }) => wasRetiring && during === tagOf(rotation));
 }
 
+/** Returns the caller with the version and end time of its last run. The history must contain at least one run. */
 export function lastCallOf({ address, userAgent, host, pod, verifier, runs }: History): Caller {
   const { version, untilMs: atMs } = runs.at(-1) as Run;
   return { address, userAgent, host, ...(pod !== undefined && { pod }), verifier, version, atMs };

@@ -27,6 +27,7 @@ export function acceptsOneVersion({ check }: Checked): boolean {
   return check === 'one_version' || check === 'vendor';
 }
 
+/** Returns whether the check tests a vendor's key, at a server that has not been seen to accept both versions. */
 export function isOfVendor({ check }: Checked): boolean {
   return check === 'vendor';
 }

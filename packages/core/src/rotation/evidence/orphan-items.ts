@@ -92,7 +92,8 @@ function wouldLoseKey(
   isLeftOut: boolean,
   rotation?: Rotation,
 ): boolean {
-  if (kind !== 'service' || (rotation !== undefined && !isEndingPhase(rotation))) return false;
+  const phaseKeepsVersion = rotation !== undefined && !isEndingPhase(rotation);
+  if (kind !== 'service' || phaseKeepsVersion) return false;
   const rule = ruleOf?.(pool ?? '');
   const isConfirmed = isLeftOut || rule === 'warn' || rule === 'deleted';
   return !mayLoseKey(locksData ? 'declared' : 'none', { by: 'rotation', isConfirmed });
@@ -128,7 +129,8 @@ function whyOnlyWarn({ kind, health }: Dependent, { reason, phase }: Rotation, i
   if (reason === 'leak') return 'After a leak, a rotation does not wait for a store or service without an agent.';
   // Removing a host also excludes it, but that is not a decision about the host's stores, so orphaned stores still
   // count.
-  if (isLeftOut && (kind === 'service' || health !== 'orphaned')) return 'The rotation excludes the host.';
+  const isOrphanedStore = kind !== 'service' && health === 'orphaned';
+  if (isLeftOut && !isOrphanedStore) return 'The rotation excludes the host.';
   if (phase === 'accept') return undefined;
   if (kind === 'service') return 'Callers have switched already.';
   return phase === 'observe' || phase === 'reverting' ? undefined : 'The version is disabled already.';

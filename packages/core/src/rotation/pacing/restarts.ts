@@ -200,7 +200,8 @@ export function skipsRestartQueue({ accept, mayAccept, versions, rotation }: Res
     if (versions.some((known) => known.version === version && known.state === 'destroyed')) return true;
     // After a leak, the deadline still counts once the rotation has ended. The deadline of any other ended rotation
     // does not apply to a version that `secret enable` has enabled since.
-    if (rotation === undefined || (rotation.reason !== 'leak' && !isRunning(rotation))) return false;
+    const doesDeadlineApply = rotation !== undefined && (rotation.reason === 'leak' || isRunning(rotation));
+    if (!doesDeadlineApply) return false;
     return version < rotation.to && !oldTokenVerifies(rotation, nowMs);
   };
   return mayAccept.some((version) => !accept.includes(version) && isOverdue(version));

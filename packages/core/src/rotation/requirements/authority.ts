@@ -82,7 +82,8 @@ export function decideAuthorityStart(
     throw new RollcallError('rotation_running', { hosts: [], ...(reason === 'leak' && hintAfterLeak(latest)) });
   }
   // No revocation list covers an intermediate, so a leaked one works for as long as verifiers trust its root.
-  if (root === 'revoked' || (reason === 'leak' && root === 'current')) throw new RollcallError('new_root_required');
+  const keepsRootAfterLeak = reason === 'leak' && root === 'current';
+  if (root === 'revoked' || keepsRootAfterLeak) throw new RollcallError('new_root_required');
   return {
     id,
     secret: AUTHORITY,

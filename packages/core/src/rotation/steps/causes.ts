@@ -140,8 +140,8 @@ export function causesOf(symptom: Symptom, afterMs: number, issuerHost?: string)
   // The next run of a job can have another address, and reach another service.
   if (address !== undefined) return [{ key: `caller ${userAgent || address}`, afterMs }];
   const [host = who, service = symptom.tokenFile] = who.split('/');
-  if (code.startsWith('issuer_') || (code === 'host_offline' && host === issuerHost))
-    return [{ key: 'issuer', afterMs }];
+  const isIssuerProblem = code.startsWith('issuer_') || (code === 'host_offline' && host === issuerHost);
+  if (isIssuerProblem) return [{ key: 'issuer', afterMs }];
   if (code === 'host_offline') return [{ key: `${code} ${host}`, afterMs }];
   // The same path on many hosts comes from one image or playbook.
   if (service === undefined) return [{ key: `${code} ${symptom.place ?? ''}`, host, afterMs }];

@@ -59,6 +59,7 @@ export interface RehearsalStep {
   readonly warnings?: readonly Unverified[];
 }
 
+/** Returns whether the rotation is a rehearsal, and not a real rotation. */
 export function isRehearsal({ reason }: Pick<Rotation, 'reason'>): boolean {
   return reason === 'rehearsal';
 }

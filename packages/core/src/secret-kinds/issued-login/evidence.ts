@@ -134,7 +134,8 @@ export function findIssuerBlockers(
   const who = issuerId(issuer.host);
   // Hosts never switch to a version that the issuer has not tested, so an exclusion has no effect in these phases.
   const needsIssuer = rotation.phase === 'planned' || rotation.phase === 'accept';
-  if (!isRunning(rotation) || (!needsIssuer && rotation.excluded.includes(who))) return [];
+  const isExclusionEffective = !needsIssuer && rotation.excluded.includes(who);
+  if (!isRunning(rotation) || isExclusionEffective) return [];
   const place = issuer.evidence?.problem;
   if (rotation.phase === 'switch' && causeOfReturn(rotation) === who && place !== undefined)
     return [{ who, code: 'issuer_problem', place, sinceMs: rotation.phaseStartedAtMs }];

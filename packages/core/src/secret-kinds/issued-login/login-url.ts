@@ -72,7 +72,8 @@ function parseAfterScheme(scheme: string, rest: string): LoginUrl | undefined {
   const properties = system === 'other' && scheme.startsWith('jdbc:') ? WITH_PROPERTIES.exec(rest) : null;
   const [whole, info = '', address = '', path = '', query = ''] = properties ?? AFTER_SCHEME.exec(rest) ?? [];
   const hostAndPort = ADDRESS.exec(address.replace(/^tcp\((.*)\)$/, '$1'));
-  if (whole === undefined || (hostAndPort === null && system !== 'other')) return undefined;
+  const lacksRequiredAddress = hostAndPort === null && system !== 'other';
+  if (whole === undefined || lacksRequiredAddress) return undefined;
 
   const separator = properties ? ';' : '&';
   const pairs = query.slice(1).split(separator);

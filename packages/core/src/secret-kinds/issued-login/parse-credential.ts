@@ -172,7 +172,8 @@ function chooseSecret(members: Members, { secretField }: Answers): string {
   if (secretField !== undefined && filled.includes(secretField)) return secretField;
   const likely = likelySecrets(members);
   const hasEmptySecret = Object.keys(members).some((name) => members[name] === '' && rankOf(name, name) >= 0);
-  if (filled.length === 0 || (likely.length === 0 && hasEmptySecret)) throw malformed('its secret is missing or empty');
+  const hasOnlyEmptySecrets = likely.length === 0 && hasEmptySecret;
+  if (filled.length === 0 || hasOnlyEmptySecrets) throw malformed('its secret is missing or empty');
   const choices = likely.length > 0 ? likely : filled;
   const ask = (cause: string): RollcallError => ambiguous('secretField', cause, choices.filter(isPlainName));
   if (secretField !== undefined) throw ask('the chosen field is missing or empty');
@@ -187,7 +188,8 @@ function encode(shape: Shape['shape'], json: string, secret: string, { database 
   const system = database ?? inferSystem(named);
   const { user, host, dbname } = loginIn(named);
   // Hosts test a login before they switch to it, so they must know its protocol.
-  if (system === undefined && user && host && (dbname || /^(?:db|database)/i.test(secret)))
+  const looksLikeDatabaseLogin = user && host && (dbname || /^(?:db|database)/i.test(secret));
+  if (system === undefined && looksLikeDatabaseLogin)
     throw ambiguous('database', 'the login does not say which kind of database it is for', systems);
   return encodeShaped({ shape, secret, system, json });
 }

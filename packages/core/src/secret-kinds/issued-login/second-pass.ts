@@ -41,7 +41,9 @@ export function returnsByDefault(
   isUnattended: boolean,
 ): boolean {
   if (endsOn === undefined) return false;
-  if (evidence?.kind !== 'postgres' || newest === undefined || !isRunning(newest) || isSecondPass(newest)) return true;
+  const isInFirstPostgresPass =
+    evidence?.kind === 'postgres' && newest !== undefined && isRunning(newest) && !isSecondPass(newest);
+  if (!isInFirstPostgresPass) return true;
   const needsOnePass = newest.phase === 'planned' && evidence.original?.away.includes(newest.from) === true;
   return needsOnePass || isUnattended || newest.terms.auto === 'all';
 }

@@ -49,8 +49,8 @@ export function encodeShaped({ shape, secret, system, json }: Shape): string {
   const members = membersOf(json);
   const names = Object.keys(members);
   if (!names.includes(secret) || members[secret] === '') throw malformed('its secret field is missing or empty');
-  if (shape === 'url' && (names.length > 1 || urlWithPassword(members[secret]) === undefined))
-    throw malformed('it must be a URL with a password');
+  const isInvalidUrl = shape === 'url' && (names.length > 1 || urlWithPassword(members[secret]) === undefined);
+  if (isInvalidUrl) throw malformed('it must be a URL with a password');
   if (new Set(names.map((name) => variableFor(shape, name))).size < names.length)
     throw malformed('two of its fields would become the same environment variable');
   const value = toVisibleJson({ rollcallShape: shape, secret, system, json });

@@ -59,7 +59,8 @@ export function findTokenItems(
         ...ofGaps(participant.id, participant.gaps).filter(({ code }) => code === 'login_unproven'),
         ...ofUntestedLogin(participant),
       );
-    if (claim !== 'ended' && acceptsOneVersion(participant) && !isOfVendor(participant) && !evidence.switchesTogether)
+    const isOwnOneVersionServer = acceptsOneVersion(participant) && !isOfVendor(participant);
+    if (claim !== 'ended' && isOwnOneVersionServer && !evidence.switchesTogether)
       items.push({ who: participant.id, code: 'one_version' });
     if (claim !== 'ended') items.push(...ofSender(claim, participant, services));
   }
