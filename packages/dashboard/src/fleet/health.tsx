@@ -64,7 +64,8 @@ export function FleetTrouble(): JSX.Element | null {
   const query = allOf(fleet, useQuery('hubStatus', 'rotations'));
   const isLost = useLostAtMs() !== null;
   const issues = query.data === undefined ? [] : findIssues(...query.data, []);
-  if (issues.length === 0 && (query.error === undefined || isLost)) return null;
+  const hasErrorToShow = query.error !== undefined && !isLost;
+  if (issues.length === 0 && !hasErrorToShow) return null;
   return (
     <section class="card" aria-label="Problems of the fleet">
       <Loaded query={query}>
