@@ -213,8 +213,9 @@ export async function createTrustKeeper(deps: Deps): Promise<TrustKeeper> {
       if (record.isBehind && record.openReport === undefined) record = { ...record, openReport: encodeHex(random(8)) };
       await readReports(tx);
     });
+    const isUnwritten = record !== written || writeFailure !== null;
     // An operator may still repair a missing or unreadable file, so the record stays in memory until `accept`.
-    if (fileProblem === null && (record !== written || writeFailure !== null)) {
+    if (fileProblem === null && isUnwritten) {
       await write();
       if (writeFailure === null && !(await wasKept(deps))) await writeMeta(db, vault, 'trust_record', 'kept');
     }

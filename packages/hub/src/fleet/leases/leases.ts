@@ -133,8 +133,9 @@ export class Leases {
     // An earlier hub process that has lost its database may still renew leases from its cache, so allow for that time.
     // This applies even without rows, because a database failover may have lost all of them.
     const { replicas, registry } = this.#deps;
-    if (!registry.isLoaded || this.#entries.size > 0 || (!replicas.isExclusive && registry.size > 0))
-      this.#servingSinceMs += limits.cachedAcceptanceMs;
+    const mayHaveEarlierLeases =
+      !registry.isLoaded || this.#entries.size > 0 || (!replicas.isExclusive && registry.size > 0);
+    if (mayHaveEarlierLeases) this.#servingSinceMs += limits.cachedAcceptanceMs;
   }
 
   /**

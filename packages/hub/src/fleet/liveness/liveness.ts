@@ -127,11 +127,14 @@ export class SharedLiveness {
 
   #hasChanged(entry: HostEntry, nowMs: number): boolean {
     if (entry.isInventoryDirty || entry.isWitnessedHere !== mustWitness(entry, nowMs)) return true;
-    if (entry.dirty && (entry.stored === null || !isSameSummary(entry.stored, summarize(entry)))) return true;
+    const hasNewSummary = entry.dirty && (entry.stored === null || !isSameSummary(entry.stored, summarize(entry)));
+    if (hasNewSummary) return true;
     if (this.#deps.replicas.isExclusive) return false;
     // Anyone can cause refusals, so they cause writes only for a silent host, and at a limited rate.
     const { refusedMonotonic: refused, storedRefusal } = entry;
-    if (refused === null || (storedRefusal !== null && refused - storedRefusal < LIVENESS_REFRESH_MS)) return false;
+    const isRefusalDueForWrite =
+      refused !== null && (storedRefusal === null || refused - storedRefusal >= LIVENESS_REFRESH_MS);
+    if (!isRefusalDueForWrite) return false;
     return isAuthFailing(entry, this.#deps.clock.startedMonotonic, nowMs);
   }
 

@@ -239,7 +239,8 @@ export class RestartTurns {
     };
     for (const own of local.filter(({ hasTurn }) => hasTurn)) shareSlotWithTiedUnits(own);
     for (const [at, own] of local.entries()) {
-      if ((held.includes(own.id) && !own.hasTurn) || !this.#mayRestart(own, local)) continue;
+      const isDeniedNewSlot = held.includes(own.id) && !own.hasTurn;
+      if (isDeniedNewSlot || !this.#mayRestart(own, local)) continue;
       granted.push(own);
       local[at] = { ...own, hasTurn: true };
       shareSlotWithTiedUnits(own);
@@ -258,7 +259,8 @@ export class RestartTurns {
    * cause another restart within the same slot.
    */
   #mayRestart(own: HostInstance, local: readonly HostInstance[]): boolean {
-    if ((own.isAsked && own.hasTurn) || own.cutover === 'together') return true;
+    const hasSlotForOperatorCommand = own.isAsked && own.hasTurn;
+    if (hasSlotForOperatorCommand || own.cutover === 'together') return true;
     // A slot is released only when the program runs with the current assignment, so a host that cannot store that
     // assignment would keep the slot.
     if (!own.isBehind || !(own.hasTurn || own.isReportCurrent)) return false;
@@ -300,7 +302,8 @@ export class RestartTurns {
     const size = own.keys.reduce((sum, key) => sum + this.#deps.services.sizeOf(key), 0);
     const find = (): Instance | undefined =>
       findRestartObstacle(own, { others: this.#listOthers(own, local), size, batch: own.batch });
-    if (size < LARGE_SERVICE || own.hasTurn || own.isAsked || own.state !== 'up') return find();
+    const mayUseCache = size >= LARGE_SERVICE && !own.hasTurn && !own.isAsked && own.state === 'up';
+    if (!mayUseCache) return find();
     // Thousands of instances can wait for the same reason. An outdated obstacle only delays a restart.
     const nowMs = this.#deps.clock.monotonic();
     if (nowMs >= this.#obstaclesUntilMs) {

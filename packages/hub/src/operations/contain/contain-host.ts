@@ -214,7 +214,8 @@ async function applyPlan(hub: Deps, tx: Tx, plan: Plan, actor: Actor): Promise<P
 async function banHost(hub: Using<'evidence'>, tx: Tx, id: string, actor: Actor): Promise<number> {
   await recallDeparted(hub, tx, id);
   const row = await awaitOrUnreadable(findHost(tx, hub.vault, id));
-  if (row !== 'unreadable' && (row === undefined || row.status === 'removed')) {
+  const isUnregistered = row !== 'unreadable' && (row === undefined || row.status === 'removed');
+  if (isUnregistered) {
     const rows = await listHostsIgnoringCase(tx, hub.vault, [id]);
     const other = rows.find(({ host }) => host === 'unreadable' || host.status !== 'removed')?.id;
     if (other !== undefined) {

@@ -193,7 +193,8 @@ function listUnproven({ served, bundle, reissuing, ticketStamp }: HeartbeatBody)
   if (served === undefined) return ticketStamp === undefined ? undefined : NONE;
   return served.flatMap(({ name, result, cause, bundle: probed }) => {
     // A program cannot serve a certificate that its agent does not have yet.
-    if (result !== 'unprobed' && (probed !== bundle || reissuing === true)) return { name, result: 'pending' };
+    const isProbeOutdated = probed !== bundle || reissuing === true;
+    if (result !== 'unprobed' && isProbeOutdated) return { name, result: 'pending' };
     return result === 'current' ? [] : { name, result, ...(cause !== undefined && { cause }) };
   });
 }

@@ -83,8 +83,8 @@ export function storeEviction(
     const { host, wasOutdated, repaired } = found;
     const isEvicted = host.status === 'evicted' && !wasOutdated;
     const last = highestIncarnationToRevoke(hub, found, decision);
-    if (isEvicted && (host.banned === 1 || (!ban && last === host.incarnation)))
-      throw new RollcallError('host_evicted', { host: id });
+    const changesNothing = isEvicted && (host.banned === 1 || (!ban && last === host.incarnation));
+    if (changesNothing) throw new RollcallError('host_evicted', { host: id });
     // `limited` marks an eviction by an operator with a limited token. Adding a ban to someone else's eviction must not
     // make that eviction count as this operator's own.
     const details = { ban, repaired, ...(isLimited(actor) && { limited: !isEvicted }) };
@@ -170,7 +170,8 @@ function highestIncarnationToRevoke(
  */
 function aboveLostTickets({ registry, trust, epoch, revocations, clock }: Using<'evidence'>): number {
   const isAccepted = trust.problem === null;
-  if (registry.pools.size === 0 || (isAccepted && epoch === 1)) return 0;
+  const wasNeverRestored = isAccepted && epoch === 1;
+  if (registry.pools.size === 0 || wasNeverRestored) return 0;
   const accepted = isAccepted ? revocations.recovery()?.accepted : undefined;
   return numberAbove(accepted?.atMs ?? latestNowMs(clock));
 }

@@ -177,7 +177,8 @@ async function verifyDeclaration(
   const issuer = await findIssuer(hub, db, secret);
   // Find out who creates the secret's values, which does not depend on the declaration.
   const { source } = decideKind(issuer, versions);
-  if (secret === MASTER || (source !== 'hub' && ((after.use ?? 'sent') !== 'sent' || after.format !== undefined)))
+  const needsHubCreatedValues = (after.use ?? 'sent') !== 'sent' || after.format !== undefined;
+  if (secret === MASTER || (source !== 'hub' && needsHubCreatedValues))
     throw new RollcallError('declaration_unsupported', { secret });
   if (expires !== undefined) assertMayExpire(secret, issuer);
   assertDeclaration(after);

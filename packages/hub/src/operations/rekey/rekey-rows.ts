@@ -96,7 +96,8 @@ export async function rekeyTables(tx: Tx, keys: KeyChange): Promise<number> {
  */
 export function rekeyRow(keys: KeyChange, table: string, stored: Row): Row {
   // Version 0.1.0 wrote liveness without a MAC. Such a row must not gain one.
-  if (!Object.hasOwn(sealedTables, table) || (table === 'liveness' && stored['mac'] === null)) return stored;
+  const isOldLivenessRow = table === 'liveness' && stored['mac'] === null;
+  if (!Object.hasOwn(sealedTables, table) || isOldLivenessRow) return stored;
   const row: Record<string, Row[string]> = openRow(keys.from, table, stored as Row & { mac: Uint8Array });
   const { key: _key, ...places } = sealedTables[table as keyof SealedTables];
   for (const [column, placeOf] of Object.entries<(row: never) => Place>(places)) {

@@ -164,7 +164,8 @@ function clocksOfHosts({ registry, secrets }: Caches, nowMonotonicMs: number): r
   return registry.entries().flatMap((entry) => {
     const { status, authMethod, version, skewMs } = entry;
     const isKnown = status === 'active' && authMethod !== 'shared-token' && isHostFresh(entry, nowMonotonicMs);
-    return isKnown && skewMs !== null && (requiredVersion === undefined || version === requiredVersion) ? [skewMs] : [];
+    const usesTrustedVersion = requiredVersion === undefined || version === requiredVersion;
+    return isKnown && skewMs !== null && usesTrustedVersion ? [skewMs] : [];
   });
 }
 

@@ -126,5 +126,6 @@ async function store(hub: Caches, tx: Tx, id: string, records: readonly Certific
   const isUnassigned = lost.some(({ use }) => use.startsWith('service/') && !assigned.includes(`/${use}`));
   // Mark the host as changed, so that its certificates are revoked. The revocation list examines only changed hosts,
   // except when the restore is accepted.
-  if (hub.trust.problem === null && (host?.status !== 'active' || isUnassigned)) await recordChange(tx, id);
+  const needsRevocation = host?.status !== 'active' || isUnassigned;
+  if (hub.trust.problem === null && needsRevocation) await recordChange(tx, id);
 }
