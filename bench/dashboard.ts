@@ -1,6 +1,7 @@
 /**
- * The dashboard in Chromium, on hubs with 10,000 and 100,000 hosts that send 1,000 heartbeats a second. Set
- * ROLLCALL_SCREENSHOTS to a directory to get a picture of each page.
+ * Benchmarks the dashboard's host list in Chromium, on hubs with 10,000 and 100,000 simulated hosts that send a total
+ * of 1,000 heartbeats a second. Set ROLLCALL_SCREENSHOTS to a directory to also save screenshots of the dashboard's
+ * pages for the larger fleet.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -15,15 +16,19 @@ import { startReplica } from './scale/replica.ts';
 import { hostIds, seedHub } from './scale/seed.ts';
 
 const HOSTS = 100_000;
-/** The others are offline. */
+/** The share of hosts that send heartbeats. The others are offline. */
 const ONLINE_SHARE = 0.99;
 const HEARTBEAT_MS = 100_000;
 const ROUND_MS = 20;
 const ROW = 'a[href^="#/hosts/"]';
 
-/** Milliseconds. */
+/** The time until the first hosts are painted, the longest frame while scrolling, and the time of a search, in ms. */
 type Times = Readonly<Record<'firstRows' | 'longestFrame' | 'search', number>>;
 
+/**
+ * Runs the benchmark. Returns the page's timings for the larger fleet, their growth relative to the smaller fleet, and
+ * the latency of heartbeats with and without the browser.
+ */
 export async function benchDashboard(): Promise<BenchResult[]> {
   const browser = await chromium.launch({ executablePath: process.env['CHROMIUM'] ?? '/usr/bin/chromium' });
   try {
@@ -34,7 +39,8 @@ export async function benchDashboard(): Promise<BenchResult[]> {
       figure('dashboard.first_rows', large.firstRows, 'ms from opening the link, with empty caches'),
       figure('dashboard.longest_frame', large.longestFrame, 'ms while scrolling'),
       figure('dashboard.search', large.search, 'ms'),
-      // The page draws only the visible rows. A search reads every host, and so does the first visitor's survey.
+      // The limits differ because the page draws only the visible rows, whereas a search reads every host. So does the
+      // survey of the fleet that the hub builds for the first visitor.
       atMost('dashboard.first_rows_growth', large.firstRows / small.firstRows, unit, 4),
       atMost('dashboard.longest_frame_growth', large.longestFrame / small.longestFrame, unit, 2.5),
       atMost('dashboard.search_growth', large.search / small.search, unit, 12),
@@ -55,11 +61,13 @@ async function measureFleet(browser: Browser, hosts: number): Promise<Times & { 
   const fleet = createFleet(online, [replica]);
   try {
     await fleet.send(online);
-    const [, aloneMs] = await besideHeartbeats(fleet, () => sleep(5_000));
-    const [times, besideMs] = await besideHeartbeats(fleet, () => measure(browser, replica.address, hosts));
-    const pictures = process.env['ROLLCALL_SCREENSHOTS'];
-    if (pictures !== undefined && hosts === HOSTS)
-      await besideHeartbeats(fleet, () => photograph(browser, replica.address, pictures));
+    const [, aloneMs] = await whileSendingHeartbeats(fleet, () => sleep(5_000));
+    const [times, besideMs] = await whileSendingHeartbeats(fleet, () =>
+      measureHostList(browser, replica.address, hosts),
+    );
+    const screenshotDir = process.env['ROLLCALL_SCREENSHOTS'];
+    if (screenshotDir !== undefined && hosts === HOSTS)
+      await whileSendingHeartbeats(fleet, () => takeScreenshots(browser, replica.address, screenshotDir));
     return { ...times, aloneMs, besideMs };
   } finally {
     fleet.disconnect();
@@ -68,8 +76,11 @@ async function measureFleet(browser: Browser, hosts: number): Promise<Times & { 
   }
 }
 
-/** Returns the result of `act`, and the 99th percentile of the time for a round of heartbeats meanwhile. */
-async function besideHeartbeats<T>(fleet: Fleet, act: () => Promise<T>): Promise<[T, number]> {
+/**
+ * Runs `act` while sending a round of heartbeats every `ROUND_MS`. Returns the result of `act`, and the 99th percentile
+ * of the duration of a round.
+ */
+async function whileSendingHeartbeats<T>(fleet: Fleet, act: () => Promise<T>): Promise<[T, number]> {
   const roundsMs: number[] = [];
   let isActing = true;
   const send = async () => {
@@ -82,10 +93,10 @@ async function besideHeartbeats<T>(fleet: Fleet, act: () => Promise<T>): Promise
   return [result, p99(roundsMs)];
 }
 
-async function measure(browser: Browser, hub: HubAddress, hosts: number): Promise<Times> {
+async function measureHostList(browser: Browser, hub: HubAddress, hosts: number): Promise<Times> {
   const paintsMs: number[] = [];
   for (let round = 0; round < 3; round += 1) {
-    // The first visitor has to wait for a new survey of the fleet.
+    // Let the hub's cached survey of the fleet expire, so that each round measures what a first visitor waits for.
     if (round > 0) await sleep(limits.fleetSurveyKeptMs);
     const page = await signIn(browser, hub);
     paintsMs.push(await page.evaluate<number>('window.firstRowMs'));
@@ -104,7 +115,7 @@ async function measure(browser: Browser, hub: HubAddress, hosts: number): Promis
   return { firstRows: median(paintsMs), longestFrame: Math.max(...framesMs), search: median(searchesMs) };
 }
 
-/** Resolves when the page has painted its first host. */
+/** Opens a new page, signs in, and returns the page once it shows its first host. */
 async function signIn(browser: Browser, hub: HubAddress): Promise<Page> {
   const { url } = (await askOperator(hub, '/v1/sign-in-links', {})) as { url: string };
   const page = await browser.newPage({ viewport: { width: 1_440, height: 900 } });
@@ -114,14 +125,18 @@ async function signIn(browser: Browser, hub: HubAddress): Promise<Page> {
     await new Promise(requestAnimationFrame);
     return performance.now();
   })()`);
-  // Signing in replaces the link with the address of the secrets, whose plans are not what this measures.
+  // Signing in normally leads to the page of secrets. Go to the hosts instead, so that the time does not include
+  // computing the secrets' rotation plans.
   await page.addInitScript(`history.replaceState = history.replaceState.bind(history, null, '', '#/hosts')`);
   await page.goto(url);
   await page.locator(ROW).first().waitFor();
   return page;
 }
 
-/** Runs in the page: 300 frames at the speed of a fast wheel, then 300 frames that drag the scrollbar to the end. */
+/**
+ * A script that runs in the page and returns the duration of each frame. It scrolls for 300 frames at the speed of a
+ * fast mouse wheel, and then for 300 frames as if the scrollbar were dragged to the end.
+ */
 const SCROLL = `(async () => {
   const list = document.querySelector('.host-scroller');
   const framesMs = [];
@@ -135,7 +150,7 @@ const SCROLL = `(async () => {
   return framesMs;
 })()`;
 
-async function photograph(browser: Browser, hub: HubAddress, dir: string): Promise<void> {
+async function takeScreenshots(browser: Browser, hub: HubAddress, dir: string): Promise<void> {
   await askOperator(hub, '/v1/rotations', { secret: 'master' });
   const page = await signIn(browser, hub);
   for (const path of ['hosts/worker-eu1-099999', 'keys', 'audit', 'rotations', 'hosts', 'rotations/master']) {

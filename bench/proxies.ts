@@ -1,6 +1,7 @@
 /**
- * nginx and HAProxy that check the token and log its version, as `rollcall service add` sets them up, against the same proxies with
- * a plain access log. The service behind them is nginx too, so that it is no bottleneck.
+ * Measures what checking the token costs in nginx and HAProxy. Each proxy is configured as `rollcall service add`
+ * configures it, to check the token and log its version, and is compared with the same proxy writing a plain access
+ * log. The service behind the proxies is also nginx, so that it is not the bottleneck.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { hash } from 'node:crypto';
@@ -14,11 +15,14 @@ import { freePort } from './free-port.ts';
 import { atLeast, type BenchResult, figure, measureInterleaved } from './measure.ts';
 
 const TOKENS = ['a-token-that-callers-still-send-12', 'a-token-that-callers-send-from-now'] as const;
-/** Requests that are sent at once, so that the client waits for the proxy and not the proxy for the client. */
+/** How many requests are sent together on a connection, so that the proxy never has to wait for the client. */
 const PIPELINED = 4;
 /** A proxy handles the requests of one connection one by one, so a single connection cannot saturate it. */
 const CONNECTIONS = 16;
 
+/**
+ * Runs the benchmark. Returns each proxy's request rate with the check, and its ratio to the rate without the check.
+ */
 export async function benchProxies(): Promise<BenchResult[]> {
   const dir = mkdtempSync(join(tmpdir(), 'rollcall-proxies-'));
   const running: ChildProcess[] = [];
@@ -33,20 +37,26 @@ export async function benchProxies(): Promise<BenchResult[]> {
     };
     start('nginx', ['-p', dir, '-e', join(dir, 'errors'), '-c', join(dir, 'nginx.conf'), '-g', 'daemon off;']);
     start('haproxy', ['-f', join(dir, 'haproxy.cfg')]);
-    const contender = async (port: number) => {
+    const connectLoad = async (port: number) => {
       const opened = await Promise.all(Array.from({ length: CONNECTIONS }, () => open(port)));
       sockets.push(...opened);
-      return () => Promise.all(opened.map(ask));
+      return () => Promise.all(opened.map(sendPipelined));
     };
-    // One proxy at a time. Otherwise the first contender of each proxy would pay for its cold caches.
-    const nginx = await measureInterleaved({ checked: await contender(ports[0]), plain: await contender(ports[1]) });
-    const haproxy = await measureInterleaved({ checked: await contender(ports[2]), plain: await contender(ports[3]) });
+    // Measure one proxy at a time. If all four alternated, the first variant of each proxy would run with cold caches.
+    const nginx = await measureInterleaved({
+      checked: await connectLoad(ports[0]),
+      plain: await connectLoad(ports[1]),
+    });
+    const haproxy = await measureInterleaved({
+      checked: await connectLoad(ports[2]),
+      plain: await connectLoad(ports[3]),
+    });
     const unit = 'of its rate with a plain access log';
     return [
       figure('proxies.nginx_rate', nginx.rate('checked') * CONNECTIONS * PIPELINED, 'requests/s'),
       figure('proxies.haproxy_rate', haproxy.rate('checked') * CONNECTIONS * PIPELINED, 'requests/s'),
       atLeast('proxies.nginx', nginx.ratio('checked', 'plain'), unit, 0.9),
-      // HAProxy hashes each token, which keeps tokens out of its map.
+      // The target is lower because HAProxy hashes each token, so that its map need not contain the tokens themselves.
       atLeast('proxies.haproxy', haproxy.ratio('checked', 'plain'), unit, 0.8),
     ];
   } finally {
@@ -58,7 +68,8 @@ export async function benchProxies(): Promise<BenchResult[]> {
   }
 }
 
-async function ask(socket: Socket): Promise<void> {
+/** Sends `PIPELINED` requests and waits for all responses. Throws if a status is not 2xx. */
+async function sendPipelined(socket: Socket): Promise<void> {
   socket.write(REQUESTS);
   let answered = 0;
   let end = '';
@@ -68,7 +79,7 @@ async function ask(socket: Socket): Promise<void> {
       await new Promise((resolve) => socket.once('readable', resolve));
       continue;
     }
-    // Responses have no body, so each ends with an empty line, which may be in two chunks.
+    // Responses have no body, so each ends with an empty line. That line may be split across two chunks.
     const text = end + chunk;
     answered += text.split('\n\r\n').length - 1;
     end = text.slice(-2);
@@ -80,6 +91,7 @@ const REQUESTS = `GET / HTTP/1.1\r\nHost: a\r\nUser-Agent: bench/1\r\nX-Node-Tok
   PIPELINED,
 );
 
+/** Connects to a proxy, and retries for about ten seconds while the proxy starts. */
 async function open(port: number): Promise<Socket> {
   for (let tries = 0; ; tries += 1) {
     const socket = connect(port, '127.0.0.1').setEncoding('latin1');

@@ -1,7 +1,9 @@
 /**
- * The time from the switch of an authority rotation until 10,000 hosts have reported a new certificate. The hub is real,
- * with its database, rate limits and default heartbeat interval. The hosts are simulated in this process, so they
- * prepare their keys in advance and share TLS connections, 100 hosts for each address.
+ * Benchmarks a rotation of Rollcall's certificate authority. It measures the time from the start of the switch phase,
+ * in which hosts must replace their certificates, until 10,000 hosts have reported a new certificate.
+ *
+ * The hub is real, with its database, rate limits and default heartbeat interval. The hosts are simulated in this
+ * process, so they generate their keys in advance and share TLS connections, with 100 hosts for each source address.
  */
 
 import { once } from 'node:events';
@@ -29,6 +31,10 @@ import { firstRevision, hostIds, hostKey, master, seedHub } from './scale/seed.t
 const ADDRESSES = 100;
 const HOSTS = 10_000;
 
+/**
+ * Runs the benchmark. Returns the time in seconds, and its ratio to one heartbeat interval plus an ordinary renewal of
+ * all certificates. Returns no results on systems other than Linux.
+ */
 export async function benchReissue(): Promise<BenchResult[]> {
   // Other systems have only one loopback address.
   if (process.platform !== 'linux') return [];
@@ -53,7 +59,7 @@ export async function benchReissue(): Promise<BenchResult[]> {
     for (let first = 0; first < HOSTS; first += ADDRESSES)
       hosts.push(...(await Promise.all(agents.map((agent, at) => startHost(agent, ids[first + at] ?? '')))));
 
-    // The baseline: the same requests from every host, with no rotation and no interval to wait for.
+    // The baseline: every host sends the same requests, but without a rotation and without waiting for a heartbeat.
     const renewingAt = performance.now();
     await Promise.all(hosts.map((host) => host.renewAndReport()));
     const renewalSeconds = (performance.now() - renewingAt) / 1_000;
@@ -70,13 +76,14 @@ export async function benchReissue(): Promise<BenchResult[]> {
       await host.renewAndReport();
       waiting -= 1;
       seconds = (performance.now() - startedAt) / 1_000;
-      // Hosts that are done still load the hub.
+      // Hosts that have finished continue to send heartbeats, as real hosts would.
       while (await sleep(limits.heartbeatMs).then(() => waiting > 0)) await host.heartbeat();
     };
     await Promise.all(hosts.map(run));
-    // Shared connections carry no client certificate, and the hub counts such reports only where mTLS is denied.
+    // The shared connections carry no client certificate. The hub counts a host's report of a new certificate on such a
+    // connection only if mTLS is denied for the host.
     await askOperator(hub, '/v1/auth-methods/mtls', { isAccepted: false, reason: 'benchmark' });
-    // Fails if the hub still waits for a host.
+    // This verifies the result, because it fails if the hub is still waiting for a host.
     await askOperator(hub, '/v1/rotations/authority/advance', { from: 'switch' });
     const baseline = limits.heartbeatMs / 1_000 + renewalSeconds;
     return [
@@ -89,7 +96,10 @@ export async function benchReissue(): Promise<BenchResult[]> {
   }
 }
 
-/** Gets the first certificate of a seeded host. */
+/**
+ * Simulates a host that `seedHub` has already registered, and obtains its first certificate. Returns functions that
+ * send a heartbeat, and that renew the certificate between two heartbeats.
+ */
 async function startHost(agent: Agent, host: string) {
   const state = {
     host,
@@ -144,7 +154,10 @@ async function startHost(agent: Agent, host: string) {
   return { heartbeat, renewAndReport };
 }
 
-/** Waits and repeats the request if it hits a rate limit. */
+/**
+ * Posts JSON to the hub, and returns the parsed response. After status 429, it waits for `Retry-After` and repeats the
+ * request. Throws for any other status than 200.
+ */
 export async function post<T>(
   agent: Agent,
   path: string,

@@ -1,7 +1,9 @@
 /**
- * `rollcall run --listen` against the plain proxies of Caddy and nginx, each on one core, in front of the same nginx. The
- * backend and the load share another core, so rates are per second of the proxy's processor time. gRPC follows in
- * the same way, with processes of its own.
+ * Benchmarks the proxy of `rollcall run --listen`, which checks the token of each request, against Caddy and nginx as
+ * plain reverse proxies. Each proxy is pinned to one core, and forwards to the same nginx backend. The backend and the
+ * load generator share another core, so rates are given per second of the proxy's processor time.
+ *
+ * gRPC is measured in the same way, against Caddy only, with a separate backend and separate proxy processes.
  */
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -28,18 +30,23 @@ import { inWorkspace, type Workspace } from './workspace.ts';
 
 const ROTATIONS = 10;
 const CALLERS = 16;
-/** V8 returns the memory of a busy period only after a while. */
+/** How long to wait after the load before measuring memory, because V8 releases memory only after a delay. */
 const REST_MS = 60_000;
 const names = ['run', 'caddy', 'nginx'] as const;
 
 type Proxies = Readonly<Record<(typeof names)[number], Listener>>;
 
+/**
+ * Runs the `run` benchmark. It measures the request rates for HTTP/1.1 and gRPC, the requests that fail during ten
+ * rotations, and the proxy's memory before and after the load.
+ */
 export async function benchRun(): Promise<BenchResult[]> {
   return [...(await inWorkspace(benchHttp1)), ...(await inWorkspace(benchGrpc))];
 }
 
+/** Runs the `run-traffic` benchmark, which measures the rates of new connections and of large downloads. */
 export function benchRunTraffic(): Promise<BenchResult[]> {
-  return inWorkspace(benchOthers);
+  return inWorkspace(benchConnectionsAndDownloads);
 }
 
 async function benchHttp1(workspace: Workspace): Promise<BenchResult[]> {
@@ -49,13 +56,16 @@ async function benchHttp1(workspace: Workspace): Promise<BenchResult[]> {
   for (const name of names) await waitFor(`${name} serves`, () => isServed(proxies[name].port, token), 100);
   await sleep(5_000);
   const idle = atMost('run.idle_private', privateMb(proxies.run.pid), 'MB', 60);
-  const results = [...(await compare(workspace, proxies, token)), ...(await rotate(fleet, proxies.run.port))];
+  const results = [
+    ...(await compareRequestRates(workspace, proxies, token)),
+    ...(await rotateUnderTraffic(fleet, proxies.run.port)),
+  ];
   await sleep(REST_MS);
   return [...results, idle, atMost('run.idle_private_after_load', privateMb(proxies.run.pid), 'MB', 60)];
 }
 
-/** A connection for each request, and downloads of a megabyte. */
-async function benchOthers(workspace: Workspace): Promise<BenchResult[]> {
+/** Measures requests that each open a new connection, and downloads of one megabyte. */
+async function benchConnectionsAndDownloads(workspace: Workspace): Promise<BenchResult[]> {
   const token = (await startHost(workspace)).read('web', 'send');
   workspace.write('large', randomBytes(500_000).toString('hex'));
   const proxies = await startProxies(workspace);
@@ -128,7 +138,7 @@ async function startProxies(workspace: Workspace): Promise<Proxies> {
   };
 }
 
-async function compare(workspace: Workspace, proxies: Proxies, token: string): Promise<BenchResult[]> {
+async function compareRequestRates(workspace: Workspace, proxies: Proxies, token: string): Promise<BenchResult[]> {
   const rounds = await measureHttpRates(workspace, proxies, token);
   return [
     ...names.map((name) =>
@@ -138,13 +148,17 @@ async function compare(workspace: Workspace, proxies: Proxies, token: string): P
   ];
 }
 
-async function rotate(fleet: RealFleet, port: number): Promise<BenchResult[]> {
+/**
+ * Rotates the token `ROTATIONS` times while `CALLERS` clients send requests continuously. Returns the number of failed
+ * requests and the duration of the slowest request.
+ */
+async function rotateUnderTraffic(fleet: RealFleet, port: number): Promise<BenchResult[]> {
   let sent = 0;
   let failed = 0;
   let longestMs = 0;
-  let isOver = false;
+  let shouldStop = false;
   const callers = Array.from({ length: CALLERS }, async () => {
-    while (!isOver) {
+    while (!shouldStop) {
       const startMs = performance.now();
       if (!(await isServed(port, fleet.read('web', 'send')).catch(() => false))) failed += 1;
       longestMs = Math.max(longestMs, performance.now() - startMs);
@@ -166,7 +180,7 @@ async function rotate(fleet: RealFleet, port: number): Promise<BenchResult[]> {
       await waitFor('the old token is refused', async () => !(await isServed(port, old)), 200);
     }
   } finally {
-    isOver = true;
+    shouldStop = true;
     await Promise.all(callers);
   }
   return [
@@ -175,6 +189,7 @@ async function rotate(fleet: RealFleet, port: number): Promise<BenchResult[]> {
   ];
 }
 
+/** Returns the resident memory that a process does not share with any other process, in megabytes. */
 function privateMb(pid: number): number {
   const lines = readFileSync(`/proc/${pid}/smaps_rollup`, 'latin1').matchAll(/^Private_\w+:\s+(\d+)/gm);
   return [...lines].reduce((sum, [, kibibytes]) => sum + (Number(kibibytes) * 1_024) / 1e6, 0);

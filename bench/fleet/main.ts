@@ -1,6 +1,10 @@
 /**
- * What an operator waits for, with 20 real agents and default settings: a rotation under traffic, and an eviction. Each
- * host has one service that checks the token and one that checks certificates, both with the TypeScript libraries.
+ * Measures how long an operator waits for two operations, with 20 real agents and default settings:
+ * - A rotation under traffic, until every host sends the new token.
+ * - An eviction, which revokes a host's credentials, until every other host rejects that host's certificate.
+ *
+ * Each host runs one service that checks the token and one that checks certificates. Both use the TypeScript libraries
+ * in `integrations`.
  */
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
@@ -24,7 +28,7 @@ import { timeUntil, waitFor } from '../wait-for.ts';
 import { inWorkspace, type Workspace } from '../workspace.ts';
 import { type RealFleet, startFleet } from './real-fleet.ts';
 
-/** The libraries are not compiled, so they are loaded from source. */
+/** The parts of the libraries that this file uses. The libraries are not compiled, so they are loaded from source. */
 interface Libraries {
   Rollcall: new (
     path: string,
@@ -35,7 +39,7 @@ interface Libraries {
   Identity: new (path: string) => { createServer(allowed: () => boolean, listener: RequestListener): Server };
 }
 
-const load = (name: string) => import(join(import.meta.dirname, `../../../integrations/typescript/${name}.ts`));
+const loadLibrary = (name: string) => import(join(import.meta.dirname, `../../../integrations/typescript/${name}.ts`));
 
 interface Host {
   readonly id: string;
@@ -44,6 +48,10 @@ interface Host {
   readonly tokenToSend: () => string;
 }
 
+/**
+ * Runs the benchmark with `size` hosts. Returns both times as multiples of the heartbeat interval, and how many
+ * requests were sent and rejected during the rotation.
+ */
 export function benchFleet(size = 20): Promise<BenchResult[]> {
   return inWorkspace(async (workspace) => {
     const fleet = await startFleet(workspace, { program: [buildExecutable(workspace.dir)] });
@@ -51,7 +59,7 @@ export function benchFleet(size = 20): Promise<BenchResult[]> {
     for (let index = 0; index < size; index += 1) hosts.push(await startHost(workspace, fleet, `web-${index}`));
     await sleep(limits.heartbeatMs);
     const rotation = await rotate(fleet, hosts);
-    // The agents now search for copies of the old token, each in a new process, and all on this one machine.
+    // Let the agents finish searching for copies of the old token. Each search is a new process on this one machine.
     await sleep(limits.heartbeatMs);
     return [...rotation, await evict(workspace, fleet, hosts)];
   });
@@ -63,15 +71,20 @@ async function listen({ atEnd }: Workspace, server: Server): Promise<string> {
   return `127.0.0.1:${(server.address() as AddressInfo).port}/`;
 }
 
+/** An HTTP service that checks the shared token with the TypeScript library. */
 export interface LibraryService {
-  /** For its token file. */
+  /** The settings for the service's token file, which is the directory to which the agent writes the tokens. */
   readonly settings: { readonly probe_url: string; readonly socket: string };
-  /** Call this once the token file exists. */
+  /** Starts answering requests. Call this only after the agent has written the token file. */
   readonly start: () => Pick<Host, 'tokenToSend'>;
 }
 
+/**
+ * Opens a port for a service whose token file is at `path`. The service does not answer until you call `start`, because
+ * the agent needs the service's URL before it can write the token file.
+ */
 export async function openService(workspace: Workspace, path: string): Promise<LibraryService> {
-  const { Rollcall }: Pick<Libraries, 'Rollcall'> = await load('rollcall');
+  const { Rollcall }: Pick<Libraries, 'Rollcall'> = await loadLibrary('rollcall');
   const server = createServer();
   return {
     settings: { probe_url: `http://${await listen(workspace, server)}`, socket: `${path}.sock` },
@@ -83,7 +96,11 @@ export async function openService(workspace: Workspace, path: string): Promise<L
   };
 }
 
-/** An agent, and a service that checks the token and that the agent probes. */
+/**
+ * Starts an agent and a service that checks the token, and returns the host. The agent probes the service, which means
+ * that it sends test requests to learn which versions the service accepts. `otherFiles` are further token files for the
+ * agent's configuration.
+ */
 export async function startProbedHost(
   workspace: Workspace,
   fleet: RealFleet,
@@ -96,7 +113,7 @@ export async function startProbedHost(
 }
 
 async function startHost(workspace: Workspace, fleet: RealFleet, id: string): Promise<Host> {
-  const { Identity }: Pick<Libraries, 'Identity'> = await load('identity');
+  const { Identity }: Pick<Libraries, 'Identity'> = await loadLibrary('identity');
   const path = join(workspace.dir, id);
   const identities = ['listener', 'caller'].map((name) => ({ name, path: `${path}-${name}`, identity: name }));
   const host = await startProbedHost(workspace, fleet, id, ...identities);
@@ -116,7 +133,7 @@ async function rotate(fleet: RealFleet, hosts: readonly Host[]): Promise<BenchRe
     'all hosts send the new token',
     () => fleet.ask('/v1/rotations', { secret: 'api', auto: 'to_disable' }),
     async () => {
-      // From the file, which changes before the library reads it.
+      // Read the token directly from the file, which changes before the library notices. This is the stricter test.
       const headers = { 'x-node-token': fleet.read(pick().id, 'send') };
       accepted.push(await isServed(plainGet(pick().url, { headers })));
       return hosts.every((host) => host.tokenToSend() !== old);
@@ -132,7 +149,10 @@ async function rotate(fleet: RealFleet, hosts: readonly Host[]): Promise<BenchRe
 async function evict({ atEnd }: Workspace, fleet: RealFleet, hosts: readonly Host[]): Promise<BenchResult> {
   const [evicted, healthy] = hosts as [Host, Host];
   const others = hosts.slice(1);
-  /** Copies the certificate and keeps connections open, so that only the services can end the access. */
+  /**
+   * Returns a function that calls a service with the given host's certificate. It copies the certificate and keeps its
+   * connections open, so that only the services can cut off its access.
+   */
   const callerOf = ({ id }: Host) => {
     const [cert, key] = ['cert.pem', 'key.pem'].map((file) => fleet.read(`${id}-caller`, file));
     const agent = new Agent({ cert, key, keepAlive: true, rejectUnauthorized: false });
@@ -161,6 +181,7 @@ async function evict({ atEnd }: Workspace, fleet: RealFleet, hosts: readonly Hos
   return atMost('fleet.eviction', ms / limits.heartbeatMs, 'heartbeat intervals until every service refuses', 0.2);
 }
 
+/** Returns whether the request is answered with status 200. A connection error counts as `false`. */
 export function isServed(request: ClientRequest): Promise<boolean> {
   return new Promise((resolve) => {
     request.on('response', (response) => resolve(response.resume().statusCode === 200));

@@ -1,8 +1,13 @@
-/** The load generator: persistent TLS connections with one heartbeat in flight each. Raw sockets keep it cheap. */
+/**
+ * The load generator for the heartbeat benchmarks. It runs as a child process, and its parent calls the methods of
+ * `LoadAnswers`. Each simulated host is a persistent TLS connection with one heartbeat in flight at a time. Requests
+ * are written to raw sockets, so that generating the load costs little processor time.
+ */
 import { connect, createSecureContext, type SecureContext, type TLSSocket } from 'node:tls';
 import { FIRST_SEQ } from './first-seq.ts';
 import { answerParent } from './process.ts';
 
+/** The server's port and the hosts to simulate, with one connection for each host. */
 export interface Heartbeats {
   readonly port: number;
   /** One raw HTTP request for each connection. */
@@ -11,6 +16,7 @@ export interface Heartbeats {
   readonly identities?: readonly { readonly key: string; readonly cert: string }[];
 }
 
+/** A round of `ms` milliseconds in which each request opens a new connection to `port`. */
 export interface Handshakes {
   readonly name: string;
   readonly port: number;
@@ -18,18 +24,27 @@ export interface Handshakes {
   readonly request: 'heartbeat' | 'whoami';
 }
 
+/** The number of heartbeats that were answered in one round, and the round's duration. */
 export interface RoundResult {
   readonly heartbeats: number;
   readonly ms: number;
-  /** Length of the body of the last answer. */
+  /** The length of the last response's body. */
   readonly answerBytes: number;
 }
 
+/** The methods that the parent process can call. */
 export interface LoadAnswers {
-  /** Opens a connection for each request, and keeps it under a name. */
+  /** Opens one connection for each request, and stores the set of connections under `name`. */
   open(target: { readonly name: string } & Heartbeats): Promise<void>;
+  /**
+   * Sends heartbeats on the connections stored under `name` for `ms` milliseconds. With `asDigest`, each connection
+   * sends its body only once, and then a digest in its place.
+   */
   run(round: { readonly name: string; readonly ms: number; readonly asDigest?: boolean }): Promise<RoundResult>;
-  /** Opens new connections with the client certificates from `open`, for one request each. Returns how many. */
+  /**
+   * Repeatedly opens a new connection with one of the client certificates from `open`, and sends one request on it.
+   * Returns the number of connections.
+   */
   handshakes(round: Handshakes): Promise<number>;
   [other: string]: (argument: never) => unknown;
 }
@@ -38,11 +53,14 @@ interface Connection {
   readonly socket: TLSSocket;
   readonly secureContext: SecureContext | undefined;
   readonly request: Buffer;
+  /** The offset of the heartbeat's sequence number in `request`. The number is overwritten in place. */
   readonly seqAt: number;
   seq: number;
-  /** The request without a body, up to its sequence number. Set once the digest is announced. */
+  /** The request without a body, up to its sequence number. It is set when the body is first sent with its digest. */
   unchanged?: string;
+  /** The bytes of the current response that have arrived. */
   received: number;
+  /** The total length of the current response, or 0 until its header arrives. */
   expected: number;
   /** Called for each complete response. */
   onAnswer: (connection: Connection) => void;
@@ -57,7 +75,7 @@ let onFailure: (error: Error) => void = (error) => {
   throw error;
 };
 
-/** Sends a first heartbeat, because the hub closes silent connections. */
+/** Opens a connection, and returns it once its first heartbeat is answered. The hub would close a silent connection. */
 async function openOne(port: number, text: string, secureContext?: SecureContext): Promise<Connection> {
   const socket = connect({ host: '127.0.0.1', port, secureContext, rejectUnauthorized: false });
   socket.setNoDelay(true);
@@ -109,16 +127,19 @@ const REPORT = `x-rollcall-report: ${'a'.repeat(43)}`;
 const SENT_AT = '"sentAt":"';
 let sentAt = '';
 
-/** If the clocks of the hosts stood still, the hub would store a new skew for each of them in every round. */
-function setClocks(held: readonly Connection[]): void {
+/**
+ * Writes the current time into the `sentAt` field of each request. If the hosts' clocks stood still, the hub would
+ * store a new clock skew for every host in every round.
+ */
+function setClocks(pool: readonly Connection[]): void {
   sentAt = new Date().toISOString();
-  for (const { request } of held) {
+  for (const { request } of pool) {
     const at = request.indexOf(SENT_AT);
     if (at >= 0) request.write(sentAt, at + SENT_AT.length, 'latin1');
   }
 }
 
-/** Like an agent: sends the body once, and then only its digest. */
+/** Sends a heartbeat as an agent does when nothing changes: with its body the first time, and then only a digest. */
 function sendDigest(connection: Connection): void {
   if (connection.unchanged === undefined) {
     const text = nextHeartbeat(connection).toString();
@@ -137,12 +158,12 @@ function nextHeartbeat(connection: Connection): Buffer {
 }
 
 /** Sends on all connections for `ms`, then waits for the last response, so that the next round starts idle. */
-function run(held: readonly Connection[], ms: number, sendOne: typeof send): Promise<RoundResult> {
+function run(pool: readonly Connection[], ms: number, sendOne: typeof send): Promise<RoundResult> {
   return new Promise((resolve, reject) => {
     let heartbeats = 0;
-    let onTheWay = held.length;
+    let inFlight = pool.length;
     let endedAt: number | undefined;
-    setClocks(held);
+    setClocks(pool);
     const startedAt = performance.now();
     onFailure = reject;
     const onAnswer = (connection: Connection) => {
@@ -155,28 +176,31 @@ function run(held: readonly Connection[], ms: number, sendOne: typeof send): Pro
         }
         endedAt = now;
       }
-      onTheWay -= 1;
-      if (onTheWay === 0) resolve({ heartbeats, ms: endedAt - startedAt, answerBytes: lastAnswerBytes });
+      inFlight -= 1;
+      if (inFlight === 0) resolve({ heartbeats, ms: endedAt - startedAt, answerBytes: lastAnswerBytes });
     };
-    for (const connection of held) {
+    for (const connection of pool) {
       connection.onAnswer = onAnswer;
       sendOne(connection);
     }
   });
 }
 
-/** Names no host, so the hub must read the certificate's record from its database. */
+/** A request that specifies no host, so the hub must read the certificate's record from its database. */
 const WHO_AM_I = 'GET /v1/whoami HTTP/1.1\r\nhost: hub\r\n\r\n';
 
-/** Each connection sends one request, because the hub judges the certificate only then. */
+/**
+ * Implements `LoadAnswers.handshakes`. Each connection sends a request, because the hub validates the client's
+ * certificate only when a request arrives.
+ */
 async function handshakes({ name, port, ms, request }: Handshakes): Promise<number> {
-  const held = connections.get(name) ?? [];
+  const pool = connections.get(name) ?? [];
   const endsAt = performance.now() + ms;
   let count = 0;
   const repeat = async () => {
     while (performance.now() < endsAt) {
       count += 1;
-      const host = held[count % held.length] as Connection;
+      const host = pool[count % pool.length] as Connection;
       const text = request === 'whoami' ? WHO_AM_I : nextHeartbeat(host).toString();
       const socket = connect({ host: '127.0.0.1', port, secureContext: host.secureContext, rejectUnauthorized: false });
       socket.setNoDelay(true).write(text.replace('\r\n', '\r\nconnection: close\r\n'));
@@ -193,11 +217,13 @@ async function handshakes({ name, port, ms, request }: Handshakes): Promise<numb
 const answers: LoadAnswers = {
   handshakes,
   open: async ({ name, port, requests, identities = [] }) => {
-    const own = identities.map((identity) => createSecureContext(identity));
+    const secureContexts = identities.map((identity) => createSecureContext(identity));
     const opened: Connection[] = [];
     for (let at = 0; at < requests.length; at += OPEN_AT_ONCE) {
-      const some = requests.slice(at, at + OPEN_AT_ONCE);
-      opened.push(...(await Promise.all(some.map((request, index) => openOne(port, request, own[at + index])))));
+      const batch = requests.slice(at, at + OPEN_AT_ONCE);
+      opened.push(
+        ...(await Promise.all(batch.map((request, index) => openOne(port, request, secureContexts[at + index])))),
+      );
     }
     connections.set(name, opened);
   },

@@ -1,4 +1,8 @@
-/** Compares the agent's search with ripgrep, on the same files and for the same values. It also times a repeated `secret scan`. */
+/**
+ * Benchmarks the scan, in which an agent searches its host's files for copies of a secret. The files are a sample into
+ * which one token has been planted. The three benchmarks compare the search with ripgrep, measure how it scales, and
+ * time the `rollcall secret scan` command.
+ */
 import { spawnSync } from 'node:child_process';
 import { closeSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -12,13 +16,22 @@ import { inWorkspace, type Workspace } from '../workspace.ts';
 import { copyFiles, createTokens, sampleFiles, type Token } from './workload.ts';
 
 const FILES = 42_000;
+/** The number of files for `benchScanWait`. */
 const WAITED_FILES = 32_000;
-/** The search does not remember a file that has changed in the last five seconds. */
+/**
+ * How long to wait after writing the files. The search does not cache its result for a file that changed in the last
+ * five seconds.
+ */
 const SETTLE_MS = 6_000;
+/** A module that makes a process print its peak resident memory, in KiB, when it exits. */
 const PRINT_PEAK = 'data:text/javascript,process.on("exit",()=>console.error(process.resourceUsage().maxRSS))';
 const TOKENS = createTokens(1);
 const PLANTED = TOKENS[0]?.text ?? '';
 
+/**
+ * Compares the processor time of a first and a repeated search with that of ripgrep, on the same files and for the same
+ * values. Returns the medians of three rounds.
+ */
 export function benchHostScan(): Promise<BenchResult[]> {
   return inWorkspace(async ({ dir }) => {
     const files = join(dir, 'files');
@@ -63,13 +76,14 @@ export function benchHostScan(): Promise<BenchResult[]> {
   });
 }
 
+/** Measures how the search's processor time and peak memory grow with ten times the files, or ten times the secrets. */
 export function benchScanGrowth(): Promise<BenchResult[]> {
   return inWorkspace(async ({ dir }) => {
     const files = join(dir, 'files');
     const tenth = sampleFiles(FILES / 10);
     for (let copy = 0; copy < 10; copy += 1) copyFiles(tenth, join(files, `${copy}`), PLANTED);
     await settle(dir);
-    // The first search loads the program, and any file that has left the page cache.
+    // An unmeasured search first loads the program, and any evicted file, into the page cache.
     search(dir, files, TOKENS);
     const small = search(dir, join(files, '0'), TOKENS);
     const large = search(dir, files, TOKENS);
@@ -85,7 +99,10 @@ export function benchScanGrowth(): Promise<BenchResult[]> {
   });
 }
 
-/** Each scan follows the last one at once, so the time includes the pause between two searches. */
+/**
+ * Measures how long `rollcall secret scan` takes with a real hub and agent, and how much the agent's memory grows. Each
+ * scan starts right after the previous one, so the time includes the agent's pause between two searches.
+ */
 export function benchScanWait(): Promise<BenchResult[]> {
   return inWorkspace(async (workspace: Workspace) => {
     const { dir } = workspace;
@@ -115,12 +132,16 @@ export function benchScanWait(): Promise<BenchResult[]> {
   });
 }
 
-/** Writes the copies to disk, so that this does not happen during a measurement. They stay in the page cache. */
+/**
+ * Flushes the copied files to disk, so that this does not happen during a measurement, and waits for `SETTLE_MS`. The
+ * files stay in the page cache.
+ */
 async function settle(dir: string): Promise<void> {
   spawnSync('sync', ['--file-system', dir]);
   await sleep(SETTLE_MS);
 }
 
+/** Searches the files with ripgrep on one thread, and returns its processor time in seconds. */
 function ripgrep(files: string): number {
   const patterns = TOKENS.flatMap(({ text }) => ['-e', text]);
   const startSeconds = childSeconds();
@@ -131,7 +152,11 @@ function ripgrep(files: string): number {
   return childSeconds() - startSeconds;
 }
 
-/** Runs the search process as the agent does. A repeated search gets the records of the last one. */
+/**
+ * Runs the search process as the agent does, and returns its processor time and peak memory. A repeated search receives
+ * the previous search's records, so that it can skip unchanged files. Throws if the search is incomplete or misses the
+ * planted token.
+ */
 function search(
   dir: string,
   files: string,
@@ -161,7 +186,7 @@ function search(
   return { seconds: childSeconds() - startSeconds, megabytes: (Number(stderr) * 1_024) / 1e6 };
 }
 
-/** The processor time of all child processes that have exited, in user space and in the kernel. */
+/** Returns the processor time, in seconds of user and kernel time, of all child processes that have exited. */
 function childSeconds(): number {
   const fields = readFileSync('/proc/self/stat', 'utf8').split(') ').at(-1)?.split(' ') ?? [];
   return (Number(fields[13]) + Number(fields[14])) / 100;

@@ -1,21 +1,30 @@
-/** What the pages show. */
+/**
+ * Defines the tables and the plot of benchmark results in the documentation. `bench/page/main.ts` fills them in with
+ * the results of a run.
+ *
+ * A table maps the name of a benchmark to its rows, and a row has three cells: what is measured, the result, and the
+ * baseline that it is compared with. In the last two cells, `{ID}` stands for the value of the result with that id, and
+ * `{ID unit}` for the value followed by its unit.
+ */
 import type { Growth } from './plot.ts';
 import type { Row, Table } from './render.ts';
 
-/** Each table is on one of these pages. */
+/** The pages that contain the tables. Each table must appear on exactly one of them. */
 export const PAGES: readonly string[] = ['docs/performance.md', 'bench/results.md'];
 export const PLOT_FILE = 'docs/images/growth.svg';
 
+/** The plot in `PLOT_FILE`. `ids` selects the results to draw, and captures the number of hosts. */
 export const growth: Growth = {
   title: 'Switching a shared token: milliseconds of hub processor time per host',
   ids: /^switch-growth\.cpu_(\d+)_hosts$/,
 };
 
+/** Returns a row that shows the result `id` as a multiple of the baseline. */
 const ratio = (measure: string, id: string, baseline: string): Row => [measure, `{${id}} times`, baseline];
 
 const commands = { version: '--version', help: '--help', run: 'run -- true', secret_list: 'secret list' };
 
-const list = (measure: string, id: string): Row => [
+const listRow = (measure: string, id: string): Row => [
   measure,
   `{list-release.${id}.cpu} ms ({list-release.${id}.of_before} times)`,
   `0.3.0: {list-release.${id}.cpu_before} ms`,
@@ -28,8 +37,8 @@ const everyday: Table = {
     '`node -e 0`',
   ]),
   'list-release': [
-    list('Hub processor time for `secret list --json` with 1,000 secrets', 'changed'),
-    list('The same, if the hub can reuse its plans', 'repeated'),
+    listRow('Hub processor time for `secret list --json` with 1,000 secrets', 'changed'),
+    listRow('The same, if the hub can reuse its plans', 'repeated'),
   ],
 };
 
@@ -308,7 +317,7 @@ const held: Table = {
   ],
 };
 
-const afterLoad = (measure: string, id: string): Row => [
+const memoryAfterLoadRow = (measure: string, id: string): Row => [
   measure,
   `{connected.${id}_private} MB, and {connected.${id}_private_after_load} MB a minute after load`,
   '',
@@ -318,8 +327,8 @@ const connected: Table = {
   connected: [
     ['Private memory for a unit without a front', '{connected.plain_private} MB', ''],
     ['With `--hold --on-demand`', '{connected.on_demand_private} MB', ''],
-    afterLoad('With `--hold`', 'held'),
-    afterLoad('With `--listen`', 'checking'),
+    memoryAfterLoadRow('With `--hold`', 'held'),
+    memoryAfterLoadRow('With `--listen`', 'checking'),
     [
       'Requests with `--hold --on-demand`',
       '{connected.on_demand_of_direct} times',
@@ -329,13 +338,13 @@ const connected: Table = {
   ],
 };
 
-const agents = (measure: string, id: string, unit: string, vaultId = id): Row => [
+const agentsRow = (measure: string, id: string, unit: string, vaultId = id): Row => [
   measure,
   `{vault_agents.${id}} ${unit} ({vault_agents.${id}_ratio} times)`,
   `Vault: {vault_agents.vault_${vaultId}} ${unit}`,
 ];
 
-const certificates = (clients: number, id: string): Row => [
+const certificatesRow = (clients: number, id: string): Row => [
   `Certificates issued and stored, with ${clients} clients`,
   `{${id}.hub_per_second} per second ({${id}.of_vault} times)`,
   `Vault: {${id}.vault_per_second} per second`,
@@ -343,9 +352,9 @@ const certificates = (clients: number, id: string): Row => [
 
 const vault: Table = {
   'vault-agents': [
-    agents('20 hosts accept a new token', 'change', 'ms'),
-    agents('20 hosts send it; for Rollcall, after probes', 'send', 'ms', 'change'),
-    agents('Load of these hosts in 10 idle seconds', 'requests', 'requests'),
+    agentsRow('20 hosts accept a new token', 'change', 'ms'),
+    agentsRow('20 hosts send it; for Rollcall, after probes', 'send', 'ms', 'change'),
+    agentsRow('Load of these hosts in 10 idle seconds', 'requests', 'requests'),
     [
       'Private memory of an agent shortly after its start',
       '{vault_agents.memory_ratio} times',
@@ -365,13 +374,14 @@ const vault: Table = {
     ],
   ],
   'vault-certificates': [
-    certificates(8, 'vault.certificates_8'),
-    certificates(64, 'vault.certificates_64'),
-    certificates(256, 'vault.certificates'),
+    certificatesRow(8, 'vault.certificates_8'),
+    certificatesRow(64, 'vault.certificates_64'),
+    certificatesRow(256, 'vault.certificates'),
   ],
 };
 
-const failed = (measure: string, of: string, setup: string): Row => [
+/** Returns a row that compares the failed requests of Rollcall and of the given Vault `setup` in the scenario `of`. */
+const failedRequestsRow = (measure: string, of: string, setup: string): Row => [
   measure,
   `{${of}.rollcall_failed unit}`,
   `Vault: {${of}.vault_${setup}_failed unit}`,
@@ -379,17 +389,17 @@ const failed = (measure: string, of: string, setup: string): Row => [
 
 const failures: Table = {
   'vault-daemon': [
-    failed('An unchanged daemon, which Vault Agent restarts', 'daemon', 'supervisor'),
+    failedRequestsRow('An unchanged daemon, which Vault Agent restarts', 'daemon', 'supervisor'),
     ['The slowest of those requests', '{daemon.rollcall_longest} ms', 'Vault: {daemon.vault_supervisor_longest} ms'],
-    failed('For Vault, a daemon that reloads and accepts two tokens', 'daemon', 'two_tokens'),
+    failedRequestsRow('For Vault, a daemon that reloads and accepts two tokens', 'daemon', 'two_tokens'),
   ],
   'vault-login': [
-    failed("A PostgreSQL login, with Vault's dynamic credentials", 'login', 'dynamic'),
-    failed("A PostgreSQL login, with Vault's static role", 'login', 'static'),
+    failedRequestsRow("A PostgreSQL login, with Vault's dynamic credentials", 'login', 'dynamic'),
+    failedRequestsRow("A PostgreSQL login, with Vault's static role", 'login', 'static'),
   ],
 };
 
-const shop = (measure: string, id: string): Row => [
+const djangoRow = (measure: string, id: string): Row => [
   measure,
   `{django.rollcall_${id}_failed unit}, slowest {django.rollcall_${id}_longest} ms`,
   `Vault: {django.vault_${id}_failed unit}, slowest {django.vault_${id}_longest} ms`,
@@ -397,9 +407,9 @@ const shop = (measure: string, id: string): Row => [
 
 const django: Table = {
   django: [
-    shop('Failures with a held port', 'web'),
-    shop('Failures with start before stop', 'api'),
-    shop('Failures of both, if nginx tries the next host', 'retried'),
+    djangoRow('Failures with a held port', 'web'),
+    djangoRow('Failures with start before stop', 'api'),
+    djangoRow('Failures of both, if nginx tries the next host', 'retried'),
     [
       'The same, with both connected without `--hold`',
       '{django.rollcall_unheld_failed unit}',
@@ -413,6 +423,7 @@ const django: Table = {
   ],
 };
 
+/** All tables by name. Each replaces the text between `<!-- generated: NAME -->` and `<!-- end -->` on its page. */
 export const tables: Readonly<Record<string, Table>> = {
   everyday,
   demo,

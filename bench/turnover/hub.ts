@@ -1,4 +1,11 @@
-/** A hub with its jobs, whose hosts call the handlers directly. Without TLS, any slowdown of the hub weighs more. */
+/**
+ * The child process of `bench/turnover.ts`, which checks that a hub does not slow down or grow after many short-lived
+ * hosts have joined and left. It runs a hub with its background jobs in the directory given as its argument. The parent
+ * process calls the methods of `answers`.
+ *
+ * The simulated hosts call the hub's handlers directly. Without the cost of TLS, any slowdown in the hub is more
+ * visible.
+ */
 import { readFile, writeFile } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import { encodeBase64url } from '@rollcall/core/bytes';
@@ -66,11 +73,12 @@ interface Host {
   readonly next: () => HeartbeatBody;
 }
 
-const alive: Host[] = [];
-let named = 0;
-const nextId = () => `runner-${String(named++).padStart(6, '0')}`;
-const beat = ({ request, next }: Host) => receiveHeartbeat(hub, request, async () => next());
+const liveHosts: Host[] = [];
+let nextHostNumber = 0;
+const nextId = () => `runner-${String(nextHostNumber++).padStart(6, '0')}`;
+const sendHeartbeat = ({ request, next }: Host) => receiveHeartbeat(hub, request, async () => next());
 
+/** Adds a new host to the pool `ci`, sends its first heartbeat, and returns the host. */
 async function joinOne(): Promise<Host> {
   const id = nextId();
   const pool = hub.pools.get('ci');
@@ -105,16 +113,18 @@ async function joinOne(): Promise<Host> {
     sentAt: new Date().toISOString(),
   });
   const host = { id, request: request as unknown as IncomingMessage, next };
-  await beat(host);
+  await sendHeartbeat(host);
   // Lets the jobs run.
   await clock.sleep(0);
   return host;
 }
 
 const answers = {
+  /** Adds hosts until `hosts` of them are live. */
   async join(hosts: number) {
-    while (alive.length < hosts) alive.push(await joinOne());
+    while (liveHosts.length < hosts) liveHosts.push(await joinOne());
   },
+  /** Lets `hosts` hosts join, send one heartbeat and leave. Returns the number of hosts per processor second. */
   async comeAndGo(hosts: number) {
     const startMs = cpuMs();
     for (let count = 0; count < hosts; count += 1) {
@@ -123,9 +133,12 @@ const answers = {
     }
     return (1_000 * hosts) / (cpuMs() - startMs);
   },
-  /** Writes the rows directly. The registry and the trust record still see each host arrive and leave. */
+  /**
+   * A faster form of `comeAndGo` that writes the database rows directly, in batches. The hub's host registry and its
+   * trust record (the file that records evictions and similar changes) still see each host join and leave.
+   */
   async comeAndGoInBulk(hosts: number) {
-    const model = await readHost(db, vault, alive[0]?.id ?? '');
+    const templateHost = await readHost(db, vault, liveHosts[0]?.id ?? '');
     const assignment = {
       secret: 'master',
       epoch: 1,
@@ -146,7 +159,7 @@ const answers = {
           await putHosts(
             tx,
             vault,
-            ids.map((id) => ({ ...model, id, lowercase_id: id, status })),
+            ids.map((id) => ({ ...templateHost, id, lowercase_id: id, status })),
           );
           await writeMembers(
             tx,
@@ -166,19 +179,23 @@ const answers = {
       }
     }
   },
-  /** Per second of processor time, which includes the jobs. */
+  /** Sends five heartbeats from each live host. Returns heartbeats per processor second, including the jobs' time. */
   async heartbeats() {
     const startMs = cpuMs();
     const passes = 5;
     for (let pass = 0; pass < passes; pass += 1) {
-      await Promise.all(alive.map(beat));
+      await Promise.all(liveHosts.map(sendHeartbeat));
       await clock.sleep(0);
     }
-    return (1_000 * passes * alive.length) / (cpuMs() - startMs);
+    return (1_000 * passes * liveHosts.length) / (cpuMs() - startMs);
   },
+  /**
+   * Returns the memory in use after garbage collection, and the number of hosts in the trust record. Throws unless the
+   * registry has as many hosts as are live.
+   */
   async sizes() {
     await hub.trust.save();
-    if (hub.registry.size !== alive.length) throw new Error(`the registry has ${hub.registry.size} hosts`);
+    if (hub.registry.size !== liveHosts.length) throw new Error(`the registry has ${hub.registry.size} hosts`);
     // The second collection waits until the first has released all buffers.
     globalThis.gc?.();
     globalThis.gc?.();

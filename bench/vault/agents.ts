@@ -1,7 +1,10 @@
 /**
- * 20 agents beside 20 Vault Agents: the time that a change takes, the requests of the idle fleet, and the private memory
- * of an idle agent. A Vault Agent delivers a token in one step. Rollcall's hosts first accept it, and send it only after
- * every service has passed a probe, so both times are compared with Vault's one.
+ * Compares 20 Rollcall agents with 20 Vault Agents. It measures the time until a changed token reaches every host, the
+ * requests that the idle fleet sends to its server, and the private memory of an idle agent.
+ *
+ * A Vault Agent delivers a token in one step. Rollcall takes two: hosts first accept the new token, and send it only
+ * after a test request (a probe) has shown that every service accepts it. Both of Rollcall's times are therefore
+ * compared with Vault's single time.
  */
 import type { ChildProcess } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -17,21 +20,25 @@ import { inWorkspace, type Workspace } from '../workspace.ts';
 import { EACH_SECOND, fieldOf, startVaultAgent, storeSecret } from './agent.ts';
 import { startVault } from './server.ts';
 
+/** A running fleet of either Rollcall agents or Vault Agents. */
 interface Contender {
   readonly agents: readonly ChildProcess[];
-  /** The requests that the server gets in this time. */
+  /** Waits for `ms` milliseconds, and returns how many requests the server received from agents in that time. */
   readonly countRequests: (ms: number) => Promise<number>;
+  /** Changes the token on the server. */
   readonly change: () => Promise<unknown>;
+  /** Returns whether the host's file contains the new token. */
   readonly hasChanged: (host: string) => boolean;
 }
 
 type Start = (workspace: Workspace) => Promise<Contender>;
 
-/** The default of `static_secret_render_interval`. */
+/** The default of Vault Agent's `static_secret_render_interval`, which is how often it polls for changes. */
 const DEFAULT_INTERVAL_MS = 300_000;
 
 const hostsOf = (size: number): string[] => Array.from({ length: size }, (_, index) => `web-${index}`);
 
+/** Runs the comparison with `size` hosts on each side, and with Vault Agents that poll every second. */
 export function benchVaultAgents(size = 20): Promise<BenchResult[]> {
   return inWorkspace(async ({ dir }) => {
     const hosts = hostsOf(size);
@@ -54,7 +61,11 @@ export function benchVaultAgents(size = 20): Promise<BenchResult[]> {
   });
 }
 
-/** The change comes just after the last agent's poll. Among many agents, one has always just polled. */
+/**
+ * Measures only Vault Agents, at their default polling interval: the time until a change reaches every host, and their
+ * requests per Rollcall heartbeat interval. The change is made just after the last agent has polled. This worst case is
+ * realistic, because in a large fleet some agent has always just polled.
+ */
 export function benchDefaultVaultAgents(size = 20): Promise<BenchResult[]> {
   return inWorkspace(async (workspace) => {
     const hosts = hostsOf(size);
@@ -77,6 +88,10 @@ export function benchDefaultVaultAgents(size = 20): Promise<BenchResult[]> {
   });
 }
 
+/**
+ * Returns the milliseconds from the start of a rotation until all hosts, each with a probed service, send the new
+ * token.
+ */
 async function timeUntilSent(
   workspace: Workspace,
   hosts: readonly string[],
