@@ -1,4 +1,8 @@
-/** Asks the TypeScript compiler for the exports of modules, and converts their types to shapes. */
+/**
+ * Reads the exports of TypeScript modules with the compiler's API, and converts their types to shapes. A shape
+ * describes a type in the notation of `shape.ts`, and a surface is the table of all shapes that users can depend on.
+ * The release tests compare the current surface with those of released versions to find incompatible changes.
+ */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,10 +22,17 @@ import {
 } from 'typescript/unstable/sync';
 import { type Call, type Shape, type Surface, union } from './shape.ts';
 
-/** The state and tables of a hub or an agent. Programs only pass these on, so their fields are no part of the surface. */
+/**
+ * Types that are recorded only by name: the internal state and tables of a hub or an agent. Programs only pass these
+ * values along, so their fields are not part of the surface.
+ */
 const opaque = new Set(['Hub', 'AgentState', 'Schema', 'HostEntry']);
 
-/** `modules` maps a name to a source file. The entries are `export MODULE NAME` for values, and `type MODULE NAME`. */
+/**
+ * Returns the surface of the given modules. `modules` maps a module's name to its source file. The surface has an entry
+ * `export MODULE NAME` for each exported value, and `type MODULE NAME` for each exported type. Throws if a file is not
+ * a module.
+ */
 export function readTypes(root: string, modules: Readonly<Record<string, string>>): Surface {
   return withTypes(root, Object.values(modules), (project, reader) => {
     for (const [name, file] of Object.entries(modules)) {
@@ -33,7 +44,10 @@ export function readTypes(root: string, modules: Readonly<Record<string, string>
   });
 }
 
-/** Returns what `read` has added to the reader's surface. */
+/**
+ * Opens `files` as a temporary TypeScript project, calls `read` with the project and a new reader, and returns the
+ * surface that the reader has collected. Throws if the compiler cannot open the project.
+ */
 export function withTypes(
   root: string,
   files: readonly string[],
@@ -61,19 +75,23 @@ export function withTypes(
   }
 }
 
+/** Converts the compiler's types to shapes. Each named type of this repository is stored once, as the entry `#NAME`. */
 class TypeReader {
   readonly surface: Record<string, Shape> = {};
   readonly #checker: Checker;
+  /** The shapes of the types that are already converted, by type id. */
   readonly #shapes = new Map<number, Shape>();
+  /** The ids of unnamed types whose conversion has started. It is used to detect recursion. */
   readonly #open = new Set<number>();
 
   constructor(checker: Checker) {
     this.#checker = checker;
   }
 
+  /** Adds the entries for one export to the surface: one if it is a value, and one if it is a type. */
   addExport(module: string, exported: TypeSymbol): void {
     const symbol = exported.flags & SymbolFlags.Alias ? this.#checker.getAliasedSymbol(exported) : exported;
-    // The type of a re-exported dependency changes with that dependency.
+    // A re-export from a dependency is recorded as `any`, because its type changes with that dependency.
     const shapeOf = (type: Type | undefined) => (isOurs(symbol) ? this.#shape(type) : 'any');
     if (symbol.flags & SymbolFlags.Value) {
       this.surface[`export ${module} ${exported.name}`] = shapeOf(this.#checker.getTypeOfSymbol(symbol));
@@ -83,6 +101,7 @@ class TypeReader {
     }
   }
 
+  /** Returns the shape of a type, and adds any named types that it uses to the surface. */
   shapeOf(type: Type | undefined): Shape {
     return this.#shape(type);
   }
@@ -108,6 +127,7 @@ class TypeReader {
     return constraint?.id === type.id ? undefined : constraint;
   }
 
+  /** Stores the shape of a type in the surface under a unique `#NAME`, and returns that reference. */
   #define(name: string, type: Type): Shape {
     let reference = `#${name}`;
     for (let count = 2; reference in this.surface; count += 1) reference = `#${name}${count}`;
@@ -146,8 +166,8 @@ class TypeReader {
     const fields = [
       ...properties.map(({ name, flags }, at) => {
         const shape = this.#shape(types[at]);
-        if (flags & SymbolFlags.Optional) return [`${name}?`, defined(shape)];
-        // The texts in a table are values that may change, although `as const` makes them types.
+        if (flags & SymbolFlags.Optional) return [`${name}?`, withoutUndefined(shape)];
+        // The strings in a constant table may change between releases, although `as const` gives them literal types.
         return [name, isConstant && types[at]?.isStringLiteralType() ? 'string' : shape];
       }),
       ...checker.getIndexInfosOfType(type).map(({ valueType }) => ['*', this.#shape(valueType)]),
@@ -164,7 +184,7 @@ class TypeReader {
 
   #call(signature: Signature): Call {
     const entry = (at: number, type: Type | undefined, isOptional: boolean) =>
-      isOptional ? [`${at}?`, defined(this.#shape(type))] : [at, this.#shape(type)];
+      isOptional ? [`${at}?`, withoutUndefined(this.#shape(type))] : [at, this.#shape(type)];
     const takes = signature.getParameters().flatMap((parameter, at) => {
       const node = parameter.valueDeclaration?.resolve() as Readonly<Record<string, unknown>> | undefined;
       const isOptional = ['questionToken', 'initializer', 'dotDotDotToken'].some((part) => node?.[part] !== undefined);
@@ -181,7 +201,10 @@ class TypeReader {
   }
 }
 
-/** Foreign types whose first type arguments are compared. Others are compared by name. */
+/**
+ * Generic types from outside this repository, each with the number of leading type arguments to compare. All other
+ * external types are compared by name only.
+ */
 const containers = new Map(
   Object.entries({
     Array: 1,
@@ -195,6 +218,9 @@ const containers = new Map(
   }),
 );
 
+/**
+ * Returns the shape of a primitive or literal type, or `undefined` for any other type. Number literals become `number`.
+ */
 function primitiveOf(type: Type): string | undefined {
   if (type.flags & TypeFlags.Boolean) return 'boolean';
   if (type.flags & TypeFlags.NumberLike) return 'number';
@@ -209,10 +235,11 @@ function isPartOfHub({ declarations }: TypeSymbol): boolean {
   return declarations.some(({ path }) => path.endsWith('/hub/src/hub.ts'));
 }
 
+/** Returns whether the symbol is declared in this repository's sources, and not only in declaration (`.d.ts`) files. */
 function isOurs({ declarations }: TypeSymbol): boolean {
   return declarations.some(({ path }) => !/\.d\.[cm]?ts$/.test(path));
 }
 
-function defined(shape: Shape): Shape {
+function withoutUndefined(shape: Shape): Shape {
   return typeof shape !== 'string' && 'or' in shape ? union(shape.or.filter((each) => each !== 'undefined')) : shape;
 }
