@@ -1,6 +1,14 @@
 /**
- * What `npm run database` runs: two rotations and a rollback of a PostgreSQL password under traffic, with one forgotten
- * job. It needs PostgreSQL and `psql`, and also uses PgBouncer if that is installed.
+ * The example that `npm run database` runs. It rotates a PostgreSQL password three times while programs run queries,
+ * and fails if any of their queries fails:
+ * 1. The first rotation locks out a forgotten job, and `secret enable` temporarily restores the job's old password.
+ * 2. The second rotation is rolled back after all programs have switched to the new password.
+ * 3. The third rotation completes normally.
+ *
+ * It starts a hub (the Rollcall server) and two agents (the daemons on hosts) on this machine. The agent of `db-1` is
+ * the issuer, which changes the passwords in PostgreSQL. The agent of `web-1` writes the current credential to a token
+ * file, a directory that the programs read. The example needs PostgreSQL and `psql`, and also uses PgBouncer if it is
+ * installed.
  */
 import { existsSync, mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -57,7 +65,10 @@ try {
   if (process.exitCode !== 1) rmSync(dir, { recursive: true });
 }
 
-/** Returns the URL that the programs had before Rollcall. */
+/**
+ * Creates the database login, starts the hub and the agents, imports the login as the secret `app-db`, and starts the
+ * programs. Returns the database URL with the original password.
+ */
 async function setUp(): Promise<string> {
   const pooler = await database.startPgBouncer().catch((error: unknown) => {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
@@ -118,8 +129,12 @@ async function setUp(): Promise<string> {
   return url;
 }
 
+/**
+ * Runs a rotation while `runJob` keeps using the original password. It shows that Rollcall reports the job, that the
+ * job fails once the rotation is done, and that `secret enable` makes it work again.
+ */
 async function rotateWithForgottenJob(runJob: () => Promise<unknown>): Promise<void> {
-  const works = () => runJob().then(Boolean, () => false);
+  const jobSucceeds = () => runJob().then(Boolean, () => false);
   await switchPrograms();
   say('The programs have switched. But a job on a machine without an agent', 'still has the old password:');
   await until('the job is named', async () => {
@@ -129,19 +144,24 @@ async function rotateWithForgottenJob(runJob: () => Promise<unknown>): Promise<v
   await type('rotation', 'status', 'app-db');
   say('Suppose that you overlook it, and continue after the quiet window.');
   await finish('done');
-  if (await works()) throw new Error('the old password still works');
+  if (await jobSucceeds()) throw new Error('the old password still works');
   say('The next run of the job is refused. One command brings it back:');
   await type('secret', 'enable', 'app-db', '--version', '1', '--for', '1h');
-  await until('the job works again', works);
+  await until('the job works again', jobSucceeds);
   say('The job works again. Once it reads a token file, end the exception:');
   await type('secret', 'disable', 'app-db', '--version', '1', '--yes');
 }
 
+/** Starts a rotation, and waits for the observe phase, in which all known programs use the new credential. */
 async function switchPrograms(): Promise<void> {
   await type('rotation', 'start', 'app-db', '--auto');
   await until('the programs have switched', async () => (await status()).rotation.phase === 'observe');
 }
 
+/**
+ * Waits until the rotation reaches the phase `end`. Advances it whenever it has no blockers and is waiting for an
+ * operator.
+ */
 async function finish(end: string): Promise<void> {
   await until(`the rotation is ${end}`, async () => {
     const {

@@ -1,6 +1,13 @@
 /**
- * What `npm run sandbox-cloud` runs: places sandboxes on three hosts, and keeps streams to them open while the users'
- * token, the master key and the certificates change. With `-- --once`, it exits afterwards.
+ * The example that `npm run sandbox-cloud` runs. It starts a hub (the Rollcall server), a control plane and three hosts
+ * on this machine, and places a sandbox on each host. With streams to the sandboxes open, it then rotates:
+ * 1. The token that users send to the control plane. Users reopen their streams, because a stream that was opened with
+ *    the old token blocks the rotation.
+ * 2. The master key, from which each host's own token is derived.
+ * 3. The intermediate certificate authority, which replaces every certificate.
+ *
+ * It fails if a stream breaks, a line is lost or a request fails. Afterwards the cloud keeps running until Ctrl-C, or,
+ * with `-- --once`, the example exits.
  */
 import { exec } from 'node:child_process';
 import { once } from 'node:events';
@@ -34,7 +41,7 @@ try {
   await cloud.start(HOSTS);
   await useSandboxes();
   await rotateUnderTraffic();
-  if (options.once !== true) await stayUp();
+  if (options.once !== true) await runUntilInterrupted();
 } catch (error) {
   if (!terminal.isInterrupted) {
     say(`FAILED: ${(error as Error).message}`, `The logs are in ${dir}/logs.`);
@@ -91,6 +98,7 @@ async function openStreams(): Promise<void> {
   for (const { id } of await api.sandboxes()) traffic.push(new Traffic(api, id));
 }
 
+/** Waits until every stream has delivered new lines, and prints the totals. */
 async function checkTraffic(): Promise<void> {
   const marks = traffic.map((each) => each.mark());
   await until('all streams carry new lines', async () => marks.every((hasProgress) => hasProgress()));
@@ -106,13 +114,17 @@ async function rotateToken(): Promise<void> {
   copyFileSync(api.endpoint.tokenFile, tokenFile);
   await rollcall('rotation start user-token --auto');
   const hasSwitched = async () => (await terminal.phase('user-token')) === 'observe';
-  await watch('user-token', 'users have the new token', hasSwitched);
+  await waitShowingStatus('user-token', 'users have the new token', hasSwitched);
   await checkTraffic();
   show('  The rotation waits for these streams, which still use the old token. Their users now start new sessions.');
   await Promise.all(traffic.splice(0).map((each) => each.stop()));
   await openStreams();
-  await watch('user-token', 'the old token is unused', async () => !(await terminal.isBlocked('user-token')));
-  await onceAllowed('user-token', 'rotation advance user-token --from observe --yes');
+  await waitShowingStatus(
+    'user-token',
+    'the old token is unused',
+    async () => !(await terminal.isBlocked('user-token')),
+  );
+  await retryUntilAllowed('user-token', 'rotation advance user-token --from observe --yes');
   await untilDone('user-token');
   const status = await new Api({ ...api.endpoint, tokenFile })
     .hosts()
@@ -126,12 +138,16 @@ async function rotateMaster(): Promise<void> {
   await checkSignOn();
   await rollcall('rotation start master');
   await checkSignOn();
-  await onceAllowed('master', 'rotation retire --now --yes');
+  await retryUntilAllowed('master', 'rotation retire --now --yes');
   await untilDone('master');
   show('  The old master key is retired.');
   await checkSignOn();
 }
 
+/**
+ * Checks that a sign-on token, a JWT that lets a user sign in directly at one host, works at that host and is rejected
+ * by another. Throws otherwise.
+ */
 async function checkSignOn(): Promise<void> {
   const [own, other] = await Promise.all((await api.sandboxes()).map(({ id }) => api.signOn(id)));
   if (own === undefined || other === undefined) throw new Error('a sandbox is missing');
@@ -155,6 +171,7 @@ async function renewCertificates(): Promise<void> {
   show('  The control plane and all daemons serve new certificates.');
 }
 
+/** Returns the serial numbers of the certificates that the control plane and the hosts' daemons currently serve. */
 function servedSerials(): Promise<string[]> {
   const agent = new Identity(`${dir}/control/tls`).createAgent([CONTROL_PLANE, ...HOSTS.map(daemonIdentity)]);
   const serials = ['users', ...HOSTS.map((host) => `daemon-${host}`)].map(async (name) => {
@@ -164,7 +181,7 @@ function servedSerials(): Promise<string[]> {
   return Promise.all(serials).finally(() => agent.destroy());
 }
 
-async function stayUp(): Promise<void> {
+async function runUntilInterrupted(): Promise<void> {
   say(
     'The cloud keeps running until Ctrl-C. The default runtime runs plain processes',
     'without isolation. In another terminal, from this directory:',
@@ -177,6 +194,7 @@ async function stayUp(): Promise<void> {
   await terminal.interrupted;
 }
 
+/** Prints and runs a `sandbox` command, prints its output, and returns that output. */
 async function sandbox(line: string): Promise<string> {
   show(`$ sandbox ${line}`);
   const output = (await promisify(exec)(`bin/sandbox ${line}`, { cwd: dir })).stdout.trimEnd();
@@ -189,18 +207,29 @@ function rollcall(line: string): Promise<string> {
   return cloud.rollcall(line);
 }
 
-/** The hub refuses to end an old version while it is in use. */
-function onceAllowed(secret: string, line: string): Promise<void> {
+/**
+ * Prints a `rollcall` command, and repeats it until it succeeds. The hub refuses to disable or retire an old version
+ * while that version is in use.
+ */
+function retryUntilAllowed(secret: string, line: string): Promise<void> {
   show(`$ rollcall ${line}`);
-  return watch(secret, `the hub allows ${line}`, async () => (await terminal.run(...line.split(' '))).exit === 0);
+  return waitShowingStatus(
+    secret,
+    `the hub allows ${line}`,
+    async () => (await terminal.run(...line.split(' '))).exit === 0,
+  );
 }
 
 function untilDone(secret: string): Promise<void> {
-  return watch(secret, `the rotation of ${secret} is done`, async () => (await terminal.phase(secret)) === 'done');
+  return waitShowingStatus(
+    secret,
+    `the rotation of ${secret} is done`,
+    async () => (await terminal.phase(secret)) === 'done',
+  );
 }
 
-/** During a long wait, shows what holds the rotation. */
-function watch(secret: string, what: string, isDone: () => Promise<boolean>): Promise<void> {
+/** Waits until `isDone` returns true. Prints the rotation's status every 25 seconds, to show what is blocking it. */
+function waitShowingStatus(secret: string, what: string, isDone: () => Promise<boolean>): Promise<void> {
   let shownAtMs = performance.now();
   return until(what, async () => {
     if (await isDone()) return true;

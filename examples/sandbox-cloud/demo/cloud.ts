@@ -1,4 +1,9 @@
-/** A whole sandbox cloud on this machine: a hub, the control plane, and hosts. Each machine has an agent and a directory. */
+/**
+ * Runs a complete sandbox cloud on this machine, for the example, its tests and a benchmark. It consists of a hub (the
+ * Rollcall server), the control plane (the example's server that places sandboxes), and hosts, each with a daemon that
+ * runs sandboxes. The control plane and each host are simulated machines, each with its own directory and its own
+ * Rollcall agent, which writes that machine's certificates and tokens.
+ */
 import type { ChildProcess } from 'node:child_process';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,13 +14,17 @@ import { Api } from '../cli/api.ts';
 import { runtimes } from '../host/runtimes.ts';
 import { CONTROL_PLANE, daemonIdentity } from '../shared/identities.ts';
 
+/** Starts and stops the processes of a local cloud whose files are all under `dir`. */
 export class LocalCloud {
   readonly dir: string;
   readonly terminal: Terminal;
   readonly api: Api;
-  /** The latest process of `hub`, `control-plane`, `agent-MACHINE` and `daemon-HOST`. */
+  /** The most recently started process for each name: `hub`, `control-plane`, `agent-MACHINE` and `daemon-HOST`. */
   readonly processes = new Map<string, ChildProcess>();
-  /** The listeners of `hub` (for operators), `users`, `hosts` and each `daemon-HOST`. */
+  /**
+   * The URL of each listener: `hub` (the operator API), `users` and `hosts` (both the control plane's), and
+   * `daemon-HOST`.
+   */
   readonly urls: Record<string, string> = {};
   readonly #endpoint;
   readonly #runtime: string;
@@ -29,11 +38,16 @@ export class LocalCloud {
     this.api = new Api(this.#endpoint);
   }
 
+  /**
+   * Starts the hub, the control plane and the given hosts, and waits until all hosts are ready. Then writes the command
+   * `bin/sandbox`. `hubFlags` are added to `rollcall hub start`.
+   */
   async start(hosts: readonly string[], hubFlags = ''): Promise<void> {
     this.#hosts = hosts;
     this.#endpoint.url = `https://127.0.0.1:${await freePort()}`;
     await this.#startHub(hubFlags);
-    // Otherwise the hub would accept the users' token in heartbeats.
+    // The users' token is a shared token. Without this, the hub would also accept it as a host's credential in
+    // heartbeats.
     await this.rollcall('auth-method deny shared-token --reason users-only');
     await Promise.all(['control', ...hosts].map((name) => this.rollcall(`host add ${name} > ${name}.join-token`)));
     await this.rollcall('secret create user-token --used-by control');
@@ -46,7 +60,10 @@ export class LocalCloud {
     this.#writeCommand();
   }
 
-  /** Runs a command line without quotes, which may end with `> FILE`. Throws if the command fails. */
+  /**
+   * Runs a `rollcall` command and returns its standard output. Throws if the command fails. The line is split at
+   * whitespace, so quotes are not supported. If it ends with ` > FILE`, the output is also written to that file.
+   */
   async rollcall(line: string): Promise<string> {
     const [command = '', file] = line.split(' > ');
     const { exit, stdout, text } = await this.terminal.run(...wordsOf(command));
@@ -55,17 +72,19 @@ export class LocalCloud {
     return stdout;
   }
 
+  /** Starts the Rollcall agent of a machine, without waiting until it is ready. */
   startAgent(machine: string): void {
     this.#startRollcall(`agent-${machine}`, `agent start --config ${machine}/agent.yaml --join ${machine}.join-token`);
   }
 
+  /** Starts the sandbox daemon of a host, waits until it listens, and records its URL in `urls`. */
   async startDaemon(host: string, capacity = '--slots 8 --memory-mb 4096'): Promise<void> {
     const flags = `--state ${host}/daemon --identity ${host}/tls --agent ${host}/daemon.sock
       --sign-on ${host}/sign-on --control-plane ${this.urls['hosts']} --runtime ${this.#runtime} ${capacity}`;
     this.urls[`daemon-${host}`] = JSON.parse(await this.#startProgram(`daemon-${host}`, 'host', flags)).url;
   }
 
-  /** Sandboxes outlive their daemon, so this also destroys them. */
+  /** Stops all processes and destroys all sandboxes, which would otherwise outlive their daemons. */
   async stop(): Promise<void> {
     await this.terminal.stop();
     for (const host of this.#hosts) {
@@ -111,6 +130,10 @@ export class LocalCloud {
     });
   }
 
+  /**
+   * Configures and starts a machine's agent, and waits until the agent has written all its token files, the directories
+   * from which programs read credentials. `tls` receives the certificate for `identity`, and `more` lists the others.
+   */
   async #join(
     machine: string,
     identity: string,
@@ -139,7 +162,7 @@ export class LocalCloud {
     this.processes.set(name, this.terminal.startRollcall(name, ...wordsOf(line)));
   }
 
-  /** Returns the line that the program prints when it listens. */
+  /** Starts `FOLDER/main.ts` of the example, and returns the line of JSON that it prints once it is listening. */
   async #startProgram(name: string, folder: string, flags: string): Promise<string> {
     const child = this.terminal.start(name, ['--conditions=rollcall-source', mainOf(folder), ...wordsOf(flags)]);
     this.processes.set(name, child);

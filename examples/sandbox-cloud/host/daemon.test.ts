@@ -28,7 +28,7 @@ async function reconcileWith(daemon: Daemon, respond: () => Promise<Assigned>): 
 
 // Runs only on Linux, as the process runtime does.
 describe.runIf(process.platform === 'linux')('the host daemon', () => {
-  it('refuses a create with its reason', async () => {
+  it('refuses to create a sandbox with an error code that gives the reason', async () => {
     const { create, call } = await startHost();
     expect(await create('b', { fence: 0 })).toBe('fenced');
     expect(await create('b', { fence: 2 })).toBe('fenced');
@@ -115,7 +115,7 @@ describe.runIf(process.platform === 'linux')('the host daemon', () => {
     expect(await daemon.runtime.isAlive('a')).toBe(true);
   });
 
-  it('is not misled by a process id that was reused', async () => {
+  it('does not mistake another process for a sandbox whose process id was reused', async () => {
     const { daemon, directory, create, run } = await startHost();
     await create('b');
     writeFileSync(`${directory}/sandboxes/a/pid`, `${pidOf(directory, 'b')}`);
@@ -131,7 +131,7 @@ describe.runIf(process.platform === 'linux')('the host daemon', () => {
     await eventually(() => exists(pid)).toBe(false);
   });
 
-  it('reconciles without harming concurrent creates, and only with a lease', async () => {
+  it('reconciles only with a lease, and keeps sandboxes that are created meanwhile', async () => {
     const { daemon, create } = await startHost();
     for (const id of ['kept', 'unknown']) await daemon.snapshot('a', id);
     const respond = async () => {

@@ -1,4 +1,14 @@
-/** The sandboxes of one host. The daemon decides what may happen to them, and the runtime does it. */
+/**
+ * Manages the sandboxes of one host in the sandbox cloud example. `Daemon` decides which operations are allowed, and a
+ * `Runtime` carries them out. The host's HTTP routes and its reconciliation with the control plane call it.
+ *
+ * The host starts work only while it holds a lease, which is its right to run work, and which the Rollcall agent
+ * renews. Each lease has a fencing number (`fence`) that only increases. A sandbox whose number is lower than the
+ * current lease's is fenced: the control plane may have given it up, so it stays paused until `confirm` is called.
+ *
+ * A refused operation throws an `ApiError`. Most operations on an existing sandbox throw `not_found` if it is unknown,
+ * and `fenced` if it is fenced. Operations that start work also throw `lease_lost` while the host has no lease.
+ */
 import { existsSync, statfsSync } from 'node:fs';
 import { mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import type { Command, CreateSandbox, HostSandbox } from '../shared/host-api.ts';
@@ -10,24 +20,33 @@ export interface DaemonOptions {
   readonly directory: string;
   readonly runtime: Runtime;
   readonly limits: { readonly slots: number; readonly memoryMb: number; readonly diskFloorMb: number };
-  /** By default, a lost lease stops only new work. */
+  /**
+   * Whether to pause running sandboxes while the host has no lease. By default, losing the lease only prevents new
+   * work.
+   */
   readonly pauseOnLeaseLoss?: boolean;
 }
 
-interface Saved {
+/** The state of a sandbox that is stored in `records/ID.json`, and so survives a restart of the daemon. */
+interface SandboxRecord {
   readonly spec: CreateSandbox;
   readonly isPausedByUser: boolean;
 }
 
-interface Sandbox extends Saved {
-  /** What the runtime was last told. Unknown after a restart of the daemon. */
+interface Sandbox extends SandboxRecord {
+  /** Whether the runtime was last told to pause the sandbox. It is `undefined` after a restart of the daemon. */
   isPaused?: boolean;
+  /** The number of open streams. */
   streams: number;
 }
 
-/** Execs, file transfers and logs of one sandbox. Each has small buffers, so this also limits memory. */
+/**
+ * The maximum number of open execs, file transfers and log streams for one sandbox. Each stream has small buffers, so
+ * this also limits memory.
+ */
 export const MAX_STREAMS = 32;
 
+/** The sandboxes, capacity and lease of one host. It starts without a lease, until `setLease` provides one. */
 export class Daemon {
   readonly runtime: Runtime;
   readonly #options: DaemonOptions;
@@ -40,7 +59,10 @@ export class Daemon {
     this.#options = options;
   }
 
-  /** Adopts the sandboxes of the previous daemon. One without a record was being created or deleted in a crash. */
+  /**
+   * Returns a daemon that takes over the sandboxes that a previous daemon left running. A sandbox without a record is
+   * deleted, because a crash interrupted its creation or deletion. Throws if a record exists but cannot be read.
+   */
   static async open(options: DaemonOptions): Promise<Daemon> {
     const daemon = new Daemon(options);
     await mkdir(`${options.directory}/records`, { recursive: true, mode: 0o700 });
@@ -56,6 +78,9 @@ export class Daemon {
     return daemon;
   }
 
+  /**
+   * Returns the lease, whether the host is draining, and its free capacity. Disk space below the floor is not counted.
+   */
   state(): HostState {
     const { directory, limits } = this.#options;
     const { bavail, bsize } = statfsSync(directory);
@@ -68,26 +93,34 @@ export class Daemon {
     return { lease: this.#lease, isDraining: existsSync(`${directory}/draining`), free };
   }
 
+  /** Sets whether the host refuses new sandboxes. Existing sandboxes keep running. The setting survives a restart. */
   async setDraining(isDraining: boolean): Promise<void> {
     const path = `${this.#options.directory}/draining`;
     await (isDraining ? writeFile(path, '') : rm(path, { force: true }));
   }
 
-  /** New requests see the lease at once. The promise resolves when all sandboxes are paused or resumed to match. */
+  /**
+   * Records the current lease, which applies to new requests immediately. The promise resolves when all sandboxes have
+   * been paused or resumed to match. A failure to pause or resume one is logged, and not thrown.
+   */
   async setLease(lease: Lease): Promise<void> {
     this.#lease = lease;
     await Promise.all(
-      [...this.#sandboxes.keys()].map((id) => this.#inTurn(id, () => this.#applyPause(id)).catch(console.error)),
+      [...this.#sandboxes.keys()].map((id) => this.#serialize(id, () => this.#applyPause(id)).catch(console.error)),
     );
   }
 
+  /** Returns whether the host has the sandbox, even if it is fenced or still being created. */
   has(id: string): boolean {
     return this.#sandboxes.has(id);
   }
 
-  /** Records that the control plane still assigns the sandbox to this host under the lease with this number. */
+  /**
+   * Records that the control plane still assigns the sandbox to this host under the lease with the number `fence`. A
+   * fenced sandbox then resumes, unless it is paused for another reason. Does nothing if the sandbox is unknown.
+   */
   confirm(id: string, fence: number): Promise<void> {
-    return this.#inTurn(id, async () => {
+    return this.#serialize(id, async () => {
       const sandbox = this.#sandboxes.get(id);
       if (sandbox === undefined || sandbox.spec.fence === fence) return;
       await this.#save(id, sandbox, { spec: { ...sandbox.spec, fence } });
@@ -95,15 +128,23 @@ export class Daemon {
     });
   }
 
+  /** Returns the sandbox's specification and its state: `running`, `paused` or `exited`. */
   async describe(id: string): Promise<HostSandbox> {
     const { spec, isPaused, isPausedByUser } = this.#get(id);
     if (!(await this.runtime.isAlive(id))) return { ...spec, id, state: 'exited' };
     return { ...spec, id, state: (isPaused ?? isPausedByUser) ? 'paused' : 'running' };
   }
 
-  /** The control plane can repeat a create whose response was lost. */
+  /**
+   * Creates a sandbox and returns its description. If the id already exists, returns that sandbox, so that the control
+   * plane can repeat a request whose response was lost.
+   *
+   * Throws `not_found` if the snapshot is missing, `lease_lost` or `fenced` unless the host holds the lease in
+   * `spec.fence`, and `draining`, `slots`, `memory` or `disk_floor` if the host cannot take the sandbox. If creation
+   * fails, or the lease is lost in the meantime, the sandbox is destroyed.
+   */
   create(id: string, spec: CreateSandbox): Promise<HostSandbox> {
-    return this.#inTurn(id, async () => {
+    return this.#serialize(id, async () => {
       if (this.#sandboxes.has(id)) return this.describe(id);
       if (spec.snapshot !== undefined && !(await this.#hasSnapshot(spec.snapshot)))
         throw new ApiError(404, 'not_found', 'The host does not have this snapshot.');
@@ -122,12 +163,14 @@ export class Daemon {
     });
   }
 
+  /** Destroys a sandbox and its files. This succeeds without a lease, and also if the sandbox is fenced or unknown. */
   delete(id: string): Promise<void> {
-    return this.#inTurn(id, () => this.#destroy(id));
+    return this.#serialize(id, () => this.#destroy(id));
   }
 
+  /** Pauses or resumes a sandbox at a user's request, and returns its description. Only resuming requires the lease. */
   setPaused(id: string, isPaused: boolean): Promise<HostSandbox> {
-    return this.#inTurn(id, async () => {
+    return this.#serialize(id, async () => {
       if (!isPaused) this.#requireLease(id);
       await this.#save(id, this.#get(id), { isPausedByUser: isPaused });
       await this.#applyPause(id);
@@ -135,9 +178,13 @@ export class Daemon {
     });
   }
 
-  /** The pause during the copy is not saved, so the sandbox resumes after a crash. */
+  /**
+   * Saves the sandbox as the snapshot `snapshotId`, unless that snapshot exists. Requires the lease, and throws
+   * `disk_floor` if the disk is almost full. The sandbox is paused during the copy. That pause is not stored in its
+   * record, so the sandbox resumes after a crash of the daemon.
+   */
   snapshot(id: string, snapshotId: string): Promise<void> {
-    return this.#inTurn(id, async () => {
+    return this.#serialize(id, async () => {
       this.#requireWritable(id);
       if (await this.#hasSnapshot(snapshotId)) return;
       try {
@@ -150,8 +197,11 @@ export class Daemon {
     });
   }
 
+  /**
+   * Starts a command in a sandbox. Requires the lease, and throws `paused` or `exited` unless the sandbox is running.
+   */
   exec(id: string, command: Command): Promise<Execution> {
-    return this.#inTurn(id, async () => {
+    return this.#serialize(id, async () => {
       const { state } = await this.describe(id);
       this.#requireLease(id);
       if (state === 'paused') throw new ApiError(409, 'paused', 'The sandbox is paused. Resume it first.');
@@ -160,13 +210,18 @@ export class Daemon {
     });
   }
 
+  /** Writes a file in a sandbox. Requires the lease, and throws `disk_floor` if the disk is almost full. */
   async writeFile(id: string, path: readonly string[], content: AsyncIterable<Buffer>): Promise<void> {
-    // Wait for a running snapshot. The upload itself takes no turn, because a slow client would delay a pause.
-    await this.#inTurn(id, async () => this.#requireWritable(id));
+    // Only the check is queued, so that it waits for a running snapshot. The upload itself runs outside the queue,
+    // because a slow client would otherwise delay a pause.
+    await this.#serialize(id, async () => this.#requireWritable(id));
     await this.runtime.writeFile(id, path, content);
   }
 
-  /** Returns the function that releases the stream. */
+  /**
+   * Counts one more open stream for the sandbox, and returns a function to call once when the stream closes. Throws
+   * `too_many_streams` if `MAX_STREAMS` are already open.
+   */
   reserveStream(id: string): () => void {
     const sandbox = this.#get(id);
     if (sandbox.streams >= MAX_STREAMS)
@@ -177,6 +232,7 @@ export class Daemon {
     };
   }
 
+  /** Returns the sandbox. Throws `not_found` if it is unknown, and `fenced` if it is fenced. */
   #get(id: string): Sandbox {
     const sandbox = this.#sandboxes.get(id);
     if (sandbox === undefined) throw new ApiError(404, 'not_found', 'The host does not have this sandbox.');
@@ -184,7 +240,10 @@ export class Daemon {
     return sandbox;
   }
 
-  /** A newer lease can mean that the host was reclaimed, so the sandbox stops until the control plane confirms it. */
+  /**
+   * Returns whether the sandbox belongs to an earlier lease. A newer lease can mean that the control plane revoked the
+   * earlier one to move this host's work elsewhere, so the sandbox is paused until the control plane confirms it.
+   */
   #isFenced({ spec }: Sandbox): boolean {
     return spec.fence < this.#lease.fence;
   }
@@ -202,12 +261,16 @@ export class Daemon {
     return (await this.runtime.list()).snapshots.includes(snapshotId);
   }
 
+  /**
+   * Pauses the sandbox if its user paused it, if it is fenced, or if `pauseOnLeaseLoss` applies. Otherwise resumes it.
+   */
   async #applyPause(id: string): Promise<void> {
     const sandbox = this.#sandboxes.get(id);
     if (sandbox === undefined) return;
     const lacksLease = !this.#lease.held && this.#options.pauseOnLeaseLoss === true;
     const mustPause = sandbox.isPausedByUser || lacksLease || this.#isFenced(sandbox);
-    // After a restart, only a lease proves that the previous daemon had not fenced the sandbox.
+    // After a restart, resume nothing until the lease is known, because the previous daemon may have fenced the
+    // sandbox.
     if (!mustPause && sandbox.isPaused === undefined && !this.#lease.held) return;
     if (mustPause !== sandbox.isPaused) await (mustPause ? this.runtime.pause(id) : this.runtime.resume(id));
     sandbox.isPaused = mustPause;
@@ -219,7 +282,8 @@ export class Daemon {
     this.#sandboxes.delete(id);
   }
 
-  async #save(id: string, sandbox: Sandbox, change: Partial<Saved>): Promise<void> {
+  /** Atomically writes the changed record to disk, and only then applies the change in memory. */
+  async #save(id: string, sandbox: Sandbox, change: Partial<SandboxRecord>): Promise<void> {
     const { spec, isPausedByUser } = { ...sandbox, ...change };
     const path = this.#recordPath(id);
     await writeFile(`${path}.new`, JSON.stringify({ spec, isPausedByUser }), { flush: true });
@@ -231,8 +295,8 @@ export class Daemon {
     return `${this.#options.directory}/records/${id}.json`;
   }
 
-  /** Runs the changes of one sandbox one after the other. */
-  #inTurn<T>(id: string, change: () => Promise<T>): Promise<T> {
+  /** Runs `change` after all earlier changes to the same sandbox have succeeded or failed, and returns its result. */
+  #serialize<T>(id: string, change: () => Promise<T>): Promise<T> {
     const result: Promise<T> = (this.#queues.get(id) ?? Promise.resolve()).then(change, change).finally(() => {
       if (this.#queues.get(id) === result) this.#queues.delete(id);
     });

@@ -1,4 +1,12 @@
-/** The host daemon. The Rollcall agent of the host provides its certificate and its lease. */
+/**
+ * The entry point of the daemon that runs sandboxes on one host of the sandbox cloud example. The host's Rollcall agent
+ * provides the daemon's certificate and its lease, which is the host's right to run work.
+ *
+ * The daemon starts its HTTPS servers, prints their URLs as one line of JSON, and then runs three loops:
+ * - It follows changes of the lease, and applies them to the sandboxes.
+ * - It reconciles its sandboxes with those that the control plane has assigned to this host.
+ * - It reports its inventory (free capacity and URLs) to the agent, which passes it on to the hub, the Rollcall server.
+ */
 import { once } from 'node:events';
 import { request, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
@@ -68,7 +76,10 @@ async function main(): Promise<void> {
 
   const identity = new Identity(text('identity'));
   const agent = new AgentClient({ socket: text('agent') });
-  const controlPlane = connect(identity, URL.parse(text('control-plane')) ?? fail('--control-plane must be a URL.'));
+  const controlPlane = connectToControlPlane(
+    identity,
+    URL.parse(text('control-plane')) ?? fail('--control-plane must be a URL.'),
+  );
   lockUntilExit(text('state'));
   const daemon = await Daemon.open({
     directory: text('state'),
@@ -88,16 +99,17 @@ async function main(): Promise<void> {
   await Promise.all([
     followLease(agent, daemon),
     keepReconciled(daemon, controlPlane),
-    repeat('Reporting the inventory', () => agent.setInventory(inventoryOf(daemon, urls, flags.runtime))),
+    repeatForever('Reporting the inventory', () => agent.setInventory(inventoryOf(daemon, urls, flags.runtime))),
   ]);
 }
 
-/** Returns the port, which the system chooses if `port` is 0. */
+/** Starts listening, and returns the port. The system chooses a free port if `port` is 0. */
 async function listen(server: Server, host: string, port: number): Promise<number> {
   await once(server.listen(port, host.replace(/^\[|\]$/g, '')), 'listening');
   return (server.address() as AddressInfo).port;
 }
 
+/** Passes each change of the host's lease from the agent to the daemon, and logs when the lease is gained or lost. */
 async function followLease(agent: AgentClient, daemon: Daemon): Promise<void> {
   for await (const { state, fencingNumber } of agent.watchLease()) {
     const before = daemon.state().lease;
@@ -110,23 +122,26 @@ async function followLease(agent: AgentClient, daemon: Daemon): Promise<void> {
 
 function inventoryOf(daemon: Daemon, urls: Urls, runtime: string): HostInventory {
   const { free, isDraining } = daemon.state();
-  // Free disk space changes all the time. Two digits keep the inventory stable, which saves writes at the hub.
+  // Free disk space changes constantly. Rounding it to two significant digits keeps the inventory stable, which saves
+  // database writes at the hub.
   const capacity = { ...free, disk_mb: Number(free.disk_mb.toPrecision(2)) };
   return { capacity, attributes: { ...urls, runtime, draining: `${isDraining}` } };
 }
 
-/** Reconciles when the lease changes, and periodically. */
+/** Reconciles the sandboxes with the control plane whenever the lease changes, and otherwise every 30 seconds. */
 function keepReconciled(daemon: Daemon, controlPlane: ControlPlane): Promise<never> {
   let last = { held: false, fence: 0, atMs: 0 };
-  return repeat('Reconciling with the control plane', async () => {
+  return repeatForever('Reconciling with the control plane', async () => {
     const now = { ...daemon.state().lease, atMs: performance.now() };
-    if (now.held === last.held && now.fence === last.fence && now.atMs < last.atMs + RECONCILE_MS) return;
+    const isSameLease = now.held === last.held && now.fence === last.fence;
+    if (isSameLease && now.atMs < last.atMs + RECONCILE_MS) return;
     await reconcile(daemon, controlPlane);
     last = now;
   });
 }
 
-function connect(identity: Identity, url: URL): ControlPlane {
+/** Returns a client for the control plane that uses mutual TLS, and accepts only the control plane's identity. */
+function connectToControlPlane(identity: Identity, url: URL): ControlPlane {
   const agent = identity.createAgent([CONTROL_PLANE]);
   const open = (method: string, path: string) =>
     request(url, { agent, method, path, signal: AbortSignal.timeout(10_000) });
@@ -136,8 +151,11 @@ function connect(identity: Identity, url: URL): ControlPlane {
   };
 }
 
-/** Slows down after failures, and logs only the first of a series. */
-async function repeat(what: string, step: () => Promise<unknown>): Promise<never> {
+/**
+ * Calls `step` forever, with a pause of half a second. Each consecutive failure lengthens the pause, up to five
+ * seconds. Only the first failure of a series is logged.
+ */
+async function repeatForever(what: string, step: () => Promise<unknown>): Promise<never> {
   let failures = 0;
   for (;;) {
     try {

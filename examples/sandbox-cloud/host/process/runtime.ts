@@ -1,8 +1,13 @@
 /**
- * Runs a sandbox as plain Linux processes with their own directory.
+ * The default runtime of the sandbox cloud example. It runs each sandbox as plain Linux processes with their own
+ * directory. The host's daemon calls it, and `../runtime.ts` states the contract of each method.
  *
  * This is NOT a security boundary. The processes run as the daemon's user, and can read its key and other sandboxes.
  * Untrusted code needs a runtime with virtual machines or containers.
+ *
+ * A sandbox's directory contains `home` (its working directory), `log`, `pid` and `marker`. Every process of the
+ * sandbox inherits the marker as an open file, which is how the runtime finds those processes, even after the daemon
+ * restarts.
  */
 import { type ChildProcess, type ChildProcessWithoutNullStreams, execFile, type IOType } from 'node:child_process';
 import { once } from 'node:events';
@@ -19,24 +24,34 @@ import { readLog, WRITE_LOG } from './log.ts';
 import { allProcesses, hasMarker, killAll, type Process, related, signal, spawnMarked, stopAll } from './processes.ts';
 import { inTerminal, resizer } from './terminal.ts';
 
-/** Lives as long as the main process. It also ends when someone removes the directory, so that no process is forgotten. */
+/**
+ * The shell script that runs a sandbox's main command and logs its output. Without a command, it only waits. It kills
+ * its process group when the command exits, or when the sandbox's directory is removed, so that no process is left
+ * behind.
+ */
 const SUPERVISOR = `
   marker="\${HOME%/*}/marker"
   { while [ -e "$marker" ]; do sleep 1; done; kill -KILL 0; } &
   if [ $# = 0 ]; then wait; else (exec "$@") 2>&1 | (cd ../log && exec ${WRITE_LOG}); fi
   kill -KILL 0`;
+/** A script prefix that moves the shell into the cgroup in its first argument, unless that argument is empty. */
 const JOIN_CGROUP = '[ -z "$1" ] || echo $$ >"$1/cgroup.procs" || exit 126; shift';
 const MAX_PROCESSES = 512;
 
 const run = promisify(execFile);
 
+/** A `Runtime` whose sandboxes are unisolated Linux processes. */
 export class ProcessRuntime implements Runtime {
   readonly #directory: string;
   readonly #cgroup: string | undefined;
-  /** Running execs by process id. They are found even if they close their marker. */
+  /** The running commands that `exec` started, by process id. This finds them even if they close their marker file. */
   readonly #execs = new Map<number | undefined, { id: string; hasTerminal: boolean }>();
 
-  /** `cgroup` is a cgroup v2 directory whose children have the memory and pids controllers. Without it, no limits apply. */
+  /**
+   * Stores sandboxes and snapshots under `directory`. `cgroup` is a cgroup v2 directory whose children have the memory
+   * and pids controllers. Without it, sandboxes have no limits on memory or processes. Throws on systems other than
+   * Linux.
+   */
   constructor(directory: string, cgroup?: string) {
     if (process.platform !== 'linux') throw new Error('The process runtime needs Linux.');
     for (const name of ['sandboxes', 'snapshots']) mkdirSync(`${directory}/${name}`, { recursive: true, mode: 0o700 });
@@ -44,11 +59,15 @@ export class ProcessRuntime implements Runtime {
     this.#cgroup = cgroup && realpathSync(cgroup);
   }
 
+  /** Returns the ids of all sandboxes, including incomplete ones, and of all snapshots. */
   async list(): Promise<{ sandboxes: string[]; snapshots: string[] }> {
     const sandboxes = await readdir(`${this.#directory}/sandboxes`);
     return { sandboxes, snapshots: await readdir(`${this.#directory}/snapshots`) };
   }
 
+  /**
+   * Creates the sandbox's directory, either empty or from a snapshot, applies its limits, and starts its supervisor.
+   */
   async create(id: string, { command, memoryMb, snapshot }: SandboxSpec): Promise<void> {
     await mkdir(this.#path(id, 'log'), { recursive: true });
     if (snapshot === undefined) await mkdir(this.#path(id, 'home'));
@@ -63,22 +82,27 @@ export class ProcessRuntime implements Runtime {
     await writeFile(this.#path(id, 'pid'), `${supervisor.pid}`);
   }
 
+  /** Kills the sandbox's processes, and removes its cgroup and its files. */
   async destroy(id: string): Promise<void> {
     await killAll(() => this.#processes(id));
     if (this.#cgroup) await removeCgroup(`${this.#cgroup}/${id}`);
     await remove(this.#path(id, ''));
   }
 
+  /** Returns whether the sandbox's supervisor still exists. The marker rules out a process that has reused its pid. */
   async isAlive(id: string): Promise<boolean> {
     const pid = await readFile(this.#path(id, 'pid'), 'utf8').catch(ignore('ENOENT'));
     return hasMarker(Number(pid), this.#path(id, 'marker'));
   }
 
+  /** Stops the sandbox's processes with SIGSTOP. */
   pause(id: string): Promise<void> {
-    // `script` would stop itself again after the resume if its direct child had been stopped.
+    // A command with a terminal runs under `script`. Skip the direct child of `script`, because if that child were
+    // stopped, `script` would stop itself again after the resume.
     return stopAll(() => this.#processes(id).filter(({ parent }) => !this.#execs.get(parent)?.hasTerminal));
   }
 
+  /** Continues the sandbox's processes with SIGCONT, and removes any incomplete snapshot. */
   async resume(id: string): Promise<void> {
     // Children continue first. Otherwise a shell would see its job as suspended.
     signal(this.#processes(id).reverse(), 'SIGCONT');
@@ -86,6 +110,7 @@ export class ProcessRuntime implements Runtime {
     await remove(this.#path(id, 'partial')).catch(console.error);
   }
 
+  /** Copies the sandbox's working directory, but not its processes. The snapshot appears only once it is complete. */
   async snapshot(id: string, snapshotId: string): Promise<void> {
     const partial = this.#path(id, `partial/${snapshotId}`);
     await remove(partial);
@@ -98,17 +123,21 @@ export class ProcessRuntime implements Runtime {
     }
   }
 
+  /** Deletes a snapshot. Does nothing if it is missing. */
   deleteSnapshot(snapshotId: string): Promise<void> {
     return remove(this.#snapshotPath(snapshotId));
   }
 
+  /**
+   * Starts a command in the sandbox's working directory. If a signal kills it, its exit code is 128 plus the signal.
+   */
   async exec(id: string, { command, terminal }: Command): Promise<Execution> {
     const words = terminal ? inTerminal(command, terminal) : command;
     const pipes: IOType[] = ['pipe', 'pipe', 'pipe', terminal ? 'pipe' : 'ignore'];
     const child = (await this.#spawn(id, 'exec "$@"', words, pipes)) as ChildProcessWithoutNullStreams;
     this.#execs.set(child.pid, { id, hasTerminal: terminal !== undefined });
     child.once('exit', () => this.#execs.delete(child.pid));
-    // When a child exits, Node discards output that has no reader yet.
+    // Attach readers now, because when a child exits, Node discards any output that has no reader yet.
     const stdout = child.stdout.pipe(new PassThrough());
     const stderr = child.stderr.pipe(new PassThrough());
     return {
@@ -134,15 +163,19 @@ export class ProcessRuntime implements Runtime {
     return writeBelow(this.#path(id, 'home'), path, content);
   }
 
+  /**
+   * Returns the main command's recent output. With `follow`, continues until the sandbox exits or the signal aborts.
+   */
   logs(id: string, follow?: AbortSignal): AsyncIterable<Buffer> {
     return readLog(this.#path(id, 'log'), async () => follow?.aborted === false && this.isAlive(id));
   }
 
+  /** Runs a shell script with `words` as its arguments, in the sandbox's cgroup and with its marker. */
   async #spawn(id: string, script: string, words: readonly string[], pipes: IOType[]): Promise<ChildProcess> {
     const cwd = this.#path(id, 'home');
     // An earlier command may have removed the directory.
     mkdirSync(cwd, { recursive: true });
-    // The rest of the daemon's environment could contain secrets.
+    // Pass on only PATH, because the rest of the daemon's environment could contain secrets.
     const env = { PATH: process.env['PATH'], HOME: cwd, LANG: 'C.UTF-8', TERM: 'xterm-256color', SANDBOX_ID: id };
     const args = [`${JOIN_CGROUP}\n${script}`, 'sandbox', this.#cgroup ? `${this.#cgroup}/${id}` : '', ...words];
     const child = spawnMarked(this.#path(id, 'marker'), args, pipes, { cwd, env });
@@ -150,6 +183,7 @@ export class ProcessRuntime implements Runtime {
     return child;
   }
 
+  /** Returns all processes of the sandbox, including descendants and members of their sessions. Parents come first. */
   #processes(id: string): Process[] {
     const marker = this.#path(id, 'marker');
     return related(allProcesses(), ({ pid }) => this.#execs.get(pid)?.id === id || hasMarker(pid, marker));
@@ -164,18 +198,20 @@ export class ProcessRuntime implements Runtime {
   }
 }
 
-/** Unlike Node's `cp`, this keeps named pipes, hard links and sparse files. */
+/**
+ * Copies a directory with the system's `cp`, which unlike Node's preserves named pipes, hard links and sparse files.
+ */
 async function copy(from: string, to: string): Promise<void> {
   await run('cp', ['--archive', '--reflink=auto', '--no-target-directory', from, to]);
 }
 
 async function remove(path: string): Promise<void> {
   const attempt = () => rm(path, { recursive: true, force: true, maxRetries: 3 });
-  // Some programs, such as Go, create read-only directories.
+  // If the removal fails, make the tree writable and retry. Some programs, such as Go, create read-only directories.
   await attempt().catch(() => run('chmod', ['-R', 'u+rwX', path]).then(attempt, attempt));
 }
 
-/** A cgroup is busy until its last process has ended. */
+/** Kills the cgroup's processes and removes it. Retries for about five seconds, because it is busy until they exit. */
 async function removeCgroup(path: string): Promise<void> {
   await writeFile(`${path}/cgroup.kill`, '1', { flag: 'r+' }).catch(ignore('ENOENT'));
   for (let attempt = 1; existsSync(path); attempt += 1) {
