@@ -1,9 +1,9 @@
-/** The fields of Kubernetes objects that the agent reads. */
+/** Types for the Kubernetes API objects that the agent reads, limited to the fields that it uses. */
 
 export interface Metadata {
   readonly name: string;
   readonly creationTimestamp?: string;
-  /** When the grace period of a deleted object ends. */
+  /** Set for a deleted object: the time at which its grace period expires. */
   readonly deletionTimestamp?: string;
   readonly deletionGracePeriodSeconds?: number;
   readonly uid?: string;
@@ -14,14 +14,14 @@ export interface Metadata {
   readonly annotations?: Readonly<Record<string, string>>;
 }
 
-/** The key in which wrapped pods find the public keys of agents. */
+/** The key in a Secret under which agents publish their public keys, for pods that run under `rollcall run`. */
 export const AGENT_KEYS = 'rollcall.pub';
 
 export interface Secret {
   readonly metadata: Metadata;
   readonly type?: string;
   readonly immutable?: boolean;
-  /** In base64. */
+  /** The values by key, encoded in base64. */
   readonly data?: Readonly<Record<string, string>>;
 }
 
@@ -151,6 +151,7 @@ export interface EndpointSlice {
     | null;
 }
 
+/** Returns whether the pod has finished for good, in the phase `Succeeded` or `Failed`. */
 export function hasEnded({ status }: Pick<Pod, 'status'>): boolean {
   return status?.phase === 'Succeeded' || status?.phase === 'Failed';
 }

@@ -1,25 +1,34 @@
-/** What a pod belongs to, and how it uses a Secret. */
+/**
+ * Analyzes a pod's manifest: which workload the pod belongs to, and how its containers read a Secret. The agent uses
+ * this to tell which pods need a restart after a Secret has changed.
+ */
 import type { Container, Job, Metadata, Pod } from './kubernetes-objects.ts';
 
 export interface WorkloadName {
-  /** In lower case, as kubectl takes it. A pod without a controller has `pod`. */
+  /** The kind in lower case, as kubectl accepts it. It is `pod` for a pod without a controller. */
   readonly kind: string;
   readonly name: string;
 }
 
+/** One way in which a container reads one key of a Secret. */
 export interface SecretUse {
   readonly container: Container;
   readonly key: string;
-  /** The kubelet updates only a `mount`. */
+  /** How the container receives the key. The kubelet updates only a `mount` while the container runs. */
   readonly way: 'variable' | 'subPath' | 'mount';
   readonly variable?: string | undefined;
-  /** Otherwise, the kubelet waits while the Secret is missing. */
+  /**
+   * Whether the reference is optional. If not, the kubelet does not start the container while the Secret is missing.
+   */
   readonly isOptional?: boolean | undefined;
-  /** A pod that names a key also waits while the key is missing. */
+  /** Whether the pod refers to this key by name. A required reference then also waits while the key is missing. */
   readonly namesKey?: boolean;
 }
 
-/** The pod of a CronJob belongs to its Job, unless `jobs` has that Job. */
+/**
+ * Returns the workload that controls the pod, resolving a ReplicaSet to its Deployment. The pod of a CronJob is
+ * attributed to the CronJob if `jobs` contains its Job, and otherwise to the Job. A static pod is its own workload.
+ */
 export function workloadOf(
   { metadata }: Pick<Pod, 'metadata'>,
   jobs: readonly Pick<Job, 'metadata'>[] = [],
@@ -39,7 +48,11 @@ function controllerOf({ ownerReferences }: Metadata): WorkloadName | undefined {
   return owner && { kind: owner.kind.toLowerCase(), name: owner.name };
 }
 
-/** `keys` stands for the whole Secret. The result also has other keys that the pod names. */
+/**
+ * Returns every way in which the pod's containers and init containers read the Secret called `secret`. A reference to
+ * the whole Secret yields one entry for each of `keys`. Keys that the pod refers to by name are included even if they
+ * are not in `keys`.
+ */
 export function usesOf(spec: Pod['spec'], secret: string, keys: readonly string[]): readonly SecretUse[] {
   return [...spec.containers, ...(spec.initContainers ?? [])].flatMap((container) => [
     ...variablesOf(container, secret, keys),
@@ -98,7 +111,11 @@ function mountsOf(
   });
 }
 
-/** The webhook lets a pod start even if it cannot wrap it, and so does the API server if the webhook is down. */
+/**
+ * Returns why a pod with the annotation `rollcall/run` started without the `rollcall run` wrapper, or `undefined` if it
+ * has the wrapper or did not ask for it. `declined` means that the admission webhook could not add the wrapper, and let
+ * the pod start anyway. `unreviewed` means that the API server admitted the pod without the webhook, which was down.
+ */
 export function missedWrapping({ metadata: { annotations = {} }, spec }: Pod): 'declined' | 'unreviewed' | undefined {
   const isWanted = !/^false$/i.test(annotations['rollcall/run'] ?? 'false');
   if (!isWanted || spec.initContainers?.some(({ name }) => name === 'rollcall')) return undefined;

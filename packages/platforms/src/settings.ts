@@ -1,28 +1,37 @@
-/** How a provider describes its settings. The tables in `protocol/config` build on this. */
+/**
+ * The building blocks with which a provider (a type of store or issuer) declares its settings in the agent's
+ * configuration file. A `ConfigKind` validates one value, and an `ItemTable` has one row for each key of a list entry.
+ * The tables in `packages/protocol/src/config` are built from the same types.
+ */
 import { limits } from '@rollcall/core/limits';
 
+/** A type of configuration value, with its parser and its error message. */
 export interface ConfigKind<Value> {
-  /** Returns `undefined` for an invalid value. */
+  /** Returns the parsed value, or `undefined` if the value is invalid. */
   readonly parse: (value: unknown) => Value | undefined;
   /** The error message: "must be …". */
   readonly accepts: string;
-  /** For a list or mapping that `parse` refuses without entries: an empty one in a file counts as absent. */
+  /** Makes an empty list or mapping in a file count as an absent key, for a kind whose `parse` rejects empty ones. */
   readonly isAbsentIfEmpty?: true;
 }
 
+/** One row of a table: the definition of a key in a list entry. */
 export interface ItemKey<Value = unknown> {
+  /** The key as written in the YAML file. */
   readonly key: string;
   readonly kind: ConfigKind<Value>;
+  /** The description of the key in the example file. */
   readonly about: string;
   /** A value for the example file. */
   readonly example: string;
   readonly isRequired?: true;
-  /** Required unless the item has the row with this name. */
+  /** Makes the key required unless the entry sets the row with this name. */
   readonly isRequiredWithout?: string;
-  /** Conflicts with another key, so the example file comments it out. */
+  /** Makes the example file show the key commented out, because it conflicts with another key. */
   readonly isAlternative?: true;
 }
 
+/** The rows for a list entry, by the name of the property that receives each value. */
 export type ItemTable = Readonly<Record<string, ItemKey>>;
 
 type RequiredNames<Table extends ItemTable> = {
@@ -50,14 +59,14 @@ export type SettingsOf<Provider> = (
   ? All
   : never;
 
-/** Providers that have a setting in common must share its row. */
+/** Merges the providers' settings into one table. Providers with a setting in common must use the same row for it. */
 export function settingsOf<Provider extends { readonly settings: ItemTable }>(
   providers: readonly Provider[],
 ): SettingsOf<Provider> {
   return Object.assign({}, ...providers.map(({ settings }) => settings));
 }
 
-/** The settings in `item` that only other providers than `chosen` have. */
+/** Returns a problem for each setting in `item` that belongs only to providers other than `chosen`. */
 export function foreignSettings<Provider extends { readonly settings: ItemTable }>(
   item: object,
   chosen: Provider | undefined,
@@ -72,15 +81,17 @@ export function foreignSettings<Provider extends { readonly settings: ItemTable 
   });
 }
 
+/** Joins words as in `a, b and c` or `a, b or c`. */
 export function joinWords(words: readonly string[], last: 'and' | 'or'): string {
   return words.length < 2 ? words.join() : `${words.slice(0, -1).join(', ')} ${last} ${words.at(-1)}`;
 }
 
+/** Returns a kind for strings that pass `isValid`. `accepts` is its error message. */
 export function text(accepts: string, isValid: (value: string) => boolean): ConfigKind<string> {
   return { accepts, parse: (value) => (typeof value === 'string' && isValid(value) ? value : undefined) };
 }
 
-/** Also takes the words of YAML 1.1, which users of Ansible and Helm write. */
+/** A boolean. It also accepts YAML 1.1's `yes`, `no`, `on` and `off`, which users of Ansible and Helm often write. */
 export const trueOrFalse: ConfigKind<boolean> = {
   parse: (value) => {
     const word = typeof value === 'boolean' || typeof value === 'string' ? String(value).toLowerCase() : '';
@@ -100,7 +111,10 @@ export const command: ConfigKind<readonly string[]> = {
   accepts: `must be a list of strings (at most ${limits.tokenFileCommandArguments}), starting with the absolute path of the program; no shell is used`,
 };
 
-/** Splits text at its commas, so that every list can be written on one line. Other values are returned unchanged. */
+/**
+ * Splits a string into trimmed, non-empty items, by default at commas and line breaks, so that any list can be written
+ * on one line. Returns other values unchanged.
+ */
 export function listItems(value: unknown, separator: RegExp = /[,\n]/): unknown {
   if (typeof value !== 'string') return value;
   return value
@@ -111,12 +125,17 @@ export function listItems(value: unknown, separator: RegExp = /[,\n]/): unknown 
 
 export const MAX_NAMES = 256;
 
+/**
+ * Parses a list of names that match `pattern`, and removes duplicates. Returns `undefined` if a name is invalid, or if
+ * there are more than `MAX_NAMES`.
+ */
 export function namesOf(value: unknown, pattern: RegExp): readonly string[] | undefined {
   const all = listItems(value);
   const isName = (one: unknown): one is string => typeof one === 'string' && pattern.test(one);
   return Array.isArray(all) && all.length <= MAX_NAMES && all.every(isName) ? [...new Set(all)] : undefined;
 }
 
+/** Returns whether `value` is an absolute path within the length limit, with no empty, `.` or `..` component. */
 export function isPlainPath(value: unknown): value is string {
   if (typeof value !== 'string' || value.length > limits.tokenFilePathCharacters || !/^\/[^\0\n]+$/.test(value))
     return false;

@@ -1,4 +1,12 @@
-/** Two ACL users take turns, so that a connection shows its version. Without `logins`, `default` has two passwords for a while. */
+/**
+ * The issuer for Redis and Valkey, which is the agent component that changes a login's password on the servers. It has
+ * two methods:
+ * - With two ACL users in `logins`, each rotation moves programs to the other user. The user of an open connection then
+ *   shows which version the client uses.
+ * - Without `logins`, the user `default` temporarily has two passwords, and the issuer cannot tell who uses which.
+ *
+ * Redis does not replicate users, so the issuer makes every change on each configured server.
+ */
 import { loginOf, withLogin } from '@rollcall/core/internal/credentials';
 import type { UsageGap } from '@rollcall/core/issuers';
 import { withServiceNames } from '../../adapters/compose-server.ts';
@@ -18,6 +26,11 @@ import { UserFiles } from './user-files.ts';
 import { type Account, hashOf, readUsers } from './users.ts';
 import { findWarnings } from './warnings.ts';
 
+/**
+ * Returns the issuer for these settings. Each operation opens new connections to all servers. If a replica does not
+ * answer, `create` and `destroy` continue without it, `check`, `enable` and `disable` throw, and `assertUsable` throws
+ * `NotYet` unless the rotation responds to a leak.
+ */
 export function openRedisIssuer(settings: RedisSettings, context: IssuerContext): Issuer {
   const files = new UserFiles(settings, context);
   const visit = createVisit(settings, context);
@@ -26,7 +39,9 @@ export function openRedisIssuer(settings: RedisSettings, context: IssuerContext)
   const hasTwoUsers = logins.length > 1;
   const leavesDefault = hasTwoUsers && logins.includes(DEFAULT_USER);
 
-  /** Values come from the hub, which must not choose the user that the issuer changes. */
+  /**
+   * Parses a value, and throws unless its user is in `logins`. The hub must not choose which user the issuer changes.
+   */
   const accountOf = (value: string): Account => {
     const login = loginOf(value, 'redis');
     if (login === undefined)
@@ -61,7 +76,7 @@ export function openRedisIssuer(settings: RedisSettings, context: IssuerContext)
       ? { name: DEFAULT_USER, isLoginOf: (value) => loginOf(value, 'redis')?.user === DEFAULT_USER }
       : undefined,
 
-    // One server is enough for an old password to count as valid. `assertUsable` demands all.
+    // A password counts as valid if any server accepts it. `assertUsable` requires that all servers do.
     test: (value) =>
       visit(async (servers) => {
         const account = accountOf(value);
@@ -102,12 +117,12 @@ export function openRedisIssuer(settings: RedisSettings, context: IssuerContext)
           return;
         }
         const { user } = accountOf(before);
-        // A server may have been down or unlisted during `create`.
+        // Add the account again, because a server may have been down or not yet listed during `create`.
         await changes.add(servers, user, account);
         if (isLeak) return;
         if (missed[0] !== undefined) throw new NotYet(describeMissed(missed[0]));
         await assertAllListed(servers);
-        // A failed `check` does not keep the first rotation of a secret from starting.
+        // Repeat these checks, because a failed `check` does not keep the first rotation of a secret from starting.
         await atEach(servers, (server) =>
           assertHarmless(server, files, issuerUserOf(settings), accountOf(before), account),
         );
@@ -116,17 +131,17 @@ export function openRedisIssuer(settings: RedisSettings, context: IssuerContext)
 
     usage: (versions, cursor, note, { phase } = {}) =>
       visit(async (servers, missed) => {
-        const held = versions.flatMap(({ version, value }) => {
+        const accounts = versions.flatMap(({ version, value }) => {
           const login = loginOf(value, 'redis');
           return login === undefined ? [] : { version, user: login.user, password: login.password };
         });
         const snapshots = hasTwoUsers ? await atEach(servers, readSnapshot) : [];
         const clients = snapshots.flatMap((snapshot) => snapshot.clients);
-        for (const use of listOpenConnections(clients, held)) note(use);
+        for (const use of listOpenConnections(clients, accounts)) note(use);
         const gaps: UsageGap[] = hasTwoUsers
           ? recordUnseen(cursor, snapshots, phase ?? '', context.clock.now())
           : [{ code: 'usage_unsupported' }];
-        for (const use of await readRefusals(servers, logins, held, cursor)) note(use);
+        for (const use of await readRefusals(servers, logins, accounts, cursor)) note(use);
         return { delayMs: 0, gaps: [...gaps, ...(await findServerGaps(servers, missed, isIgnored))] };
       }),
 
@@ -143,7 +158,8 @@ export function openRedisIssuer(settings: RedisSettings, context: IssuerContext)
         assertNoneMissed(await end(value, ending));
         await assertEndedAtOwnAddress(value, settings, context);
       },
-      // A leak rotation begins with this, so it waits for no replica. `list` reports a password that one has kept.
+      // A rotation after a leak begins with `destroy`, so it must not wait for a replica. If a replica has kept the
+      // password, `list` reports that.
       destroy: async (value, ending) => void (await end(value, ending)),
     },
   };
@@ -162,7 +178,10 @@ async function assertSameRules(server: Server, old: string, next: string): Promi
     );
 }
 
-/** An id has no part of a hash, because a hash would let a reader guess a weak password. */
+/**
+ * Lists the passwords that the servers accept for these users. The ids contain no part of a hash, because a hash would
+ * let a reader guess a weak password.
+ */
 async function listPasswords(
   servers: readonly Server[],
   logins: readonly string[],

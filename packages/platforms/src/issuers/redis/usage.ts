@@ -1,4 +1,8 @@
-/** A server shows open connections and refused logins. It only counts the logins that have succeeded. */
+/**
+ * Collects evidence of who uses which version of a Redis login, for the issuer's `usage`. Redis shows open connections
+ * (CLIENT LIST) and rejected logins (ACL LOG). It only counts successful logins, without recording their user or
+ * address, and `unseen-logins.ts` deals with those.
+ */
 import type { UsageGap } from '@rollcall/core/issuers';
 import type { UsageCursor, Use } from '../../issuer.ts';
 import { OWN_AUTH } from './connection.ts';
@@ -7,14 +11,19 @@ import { atEach, type MissedServer, type Server } from './servers.ts';
 import { findUnlisted, type UnlistedServer } from './topology.ts';
 import { type Account, hasAccount, readUsers } from './users.ts';
 
+/** The user and password of one version of the secret. */
 export interface HeldAccount extends Account {
   readonly version: number;
 }
 
-/** The default of `acllog-max-len`. */
+/** How many entries of ACL LOG to read. This is the default of `acllog-max-len`. */
 const LOG_ENTRIES = 128;
 const NAMED_SERVERS = 3;
 
+/**
+ * Counts the open connections by version, address and program. A connection belongs to the last entry in `held` with
+ * its user. A connection that was just opened and has not logged in yet is skipped.
+ */
 export function listOpenConnections(clients: readonly Client[], held: readonly HeldAccount[]): Use[] {
   const uses = new Map<string, Use>();
   for (const { user, address, program, isSilent } of clients) {
@@ -26,7 +35,11 @@ export function listOpenConnections(clients: readonly Client[], held: readonly H
   return [...uses.values()];
 }
 
-/** The refusals since the last call. The first call only learns what the logs already contain. */
+/**
+ * Returns the rejected logins since the previous call, and records in `cursor.listed` which log entries were read. The
+ * first call only records the existing entries, and returns nothing. A rejection is attributed to the user's last
+ * version that the server does not accept, or else to the user's last version.
+ */
 export async function readRefusals(
   servers: readonly Server[],
   logins: readonly string[],
@@ -47,7 +60,8 @@ export async function readRefusals(
       const same = held.filter((one) => one.user === user);
       const version = (same.findLast((one) => !hasAccount(users, one)) ?? same.at(-1))?.version;
       if (version === undefined || before.includes(mark)) return [];
-      // The server adds a similar refusal to the newest entry of its group, which then has another mark.
+      // Redis merges a similar rejection into the newest entry of its group, which changes that entry's mark. Subtract
+      // what the previous call already counted.
       const newest = before.find((other) => other.startsWith(group));
       const counted = newest === undefined || marks.includes(newest) ? 0 : Number(newest.split(' ').at(-1));
       return [
@@ -65,10 +79,14 @@ export async function readRefusals(
 interface LogEntry {
   readonly user: string;
   readonly count: number;
-  /** The latest of the callers. */
+  /** The most recent of the rejected clients. */
   readonly client: Client;
+  /** Identifies the server, its run, the user and the command, which merged rejections have in common. */
   readonly group: string;
-  /** Begins with `group`, and ends with `count`. Entries have ids only since Redis 7.2. */
+  /**
+   * Identifies the entry in its current state, because entries have ids only since Redis 7.2. It begins with `group`
+   * and ends with `count`.
+   */
   readonly mark: string;
 }
 
@@ -83,6 +101,10 @@ async function readLog({ send, name, info }: Server): Promise<LogEntry[]> {
     });
 }
 
+/**
+ * Returns the usage gaps for up to three servers that the issuer cannot observe, because it cannot log in there or they
+ * are not in its settings.
+ */
 export async function findServerGaps(
   servers: readonly Server[],
   missed: readonly MissedServer[],
@@ -99,11 +121,11 @@ export async function findServerGaps(
     ...unlisted
       .filter((one) => !isIgnored(one))
       .map(({ title }) => ({ title, why: 'is not listed in the setting replicas' })),
-    // No program uses these, but an attacker can.
+    // No program uses the servers in `ignore_replicas`, but an attacker could have sessions there.
     ...unlisted.filter(isIgnored).map(({ title }) => ({ title, why: undefined })),
   ];
   return unseen.slice(0, NAMED_SERVERS).flatMap(({ title, why }): UsageGap[] => {
-    // A replica chooses the address that it announces.
+    // Sanitize the text, because a replica can announce any address.
     const place = title.replaceAll(/[^ -~]/g, '?').slice(0, 200);
     if (why === undefined) return [{ code: 'sessions_unseen', place }];
     return [

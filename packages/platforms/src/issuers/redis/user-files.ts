@@ -1,6 +1,8 @@
 /**
- * Makes users survive a restart. Without an aclfile that takes CONFIG REWRITE, which also copies the users and modules of
- * included files and arguments into the main file. A server that meets one of them twice does not start.
+ * Saves a Redis server's ACL users to disk after the issuer has changed them, so that they survive a restart. With an
+ * aclfile, it uses ACL SAVE. Without one, it needs CONFIG REWRITE, which is risky: that command also copies users and
+ * modules from included files and command-line arguments into the main configuration file, and a server that finds one
+ * of them defined twice does not start. So this file first checks whether a rewrite is safe.
  */
 import { describeError } from '../../error-text.ts';
 import type { IssuerContext, ServerFiles } from '../../issuer-provider.ts';
@@ -9,41 +11,45 @@ import type { Server } from './servers.ts';
 import { DEFAULT_USER, issuerUserOf, PAGE, type RedisSettings, serversOf } from './settings.ts';
 import { readUsers } from './users.ts';
 
+/** How a server can save its users. */
 export interface Saving {
-  /** Absent if no command is safe. */
+  /** The command that saves the users. Absent if no command is safe. */
   readonly command?: readonly string[];
+  /** Why the users cannot be saved, with the remedy. */
   readonly obstacle?: string;
   readonly warning?: string;
 }
 
 const ACL_SAVE = ['ACL', 'SAVE'];
 const REMEDY = `start it with an aclfile (${PAGE}#move-to-an-aclfile)`;
-/** Parts of Valkey and Redis 8, which no line loads. */
+/** Modules that are built into Valkey and Redis 8, and that no configuration line loads. */
 const BUILT_IN = ['module lua', 'module vectorset'];
-/** The file that Redis ships has over 100 KB of comments. */
+/** The size limit for the configuration file. The file that Redis ships has over 100 KB of comments. */
 const CONFIG_BYTES = 1024 * 1024;
 const OWN_HOST = /^(?:localhost|127\.0\.0\.1|::1)$/;
 
+/** Decides how each server saves its users, and saves them. The agent stores what it learns about their files. */
 export class UserFiles {
   readonly #issuer: string;
   readonly #readFile: IssuerContext['readFile'];
+  /** For each server, the entries that its configuration file is known to contain, such as `user NAME`. */
   readonly #known: NonNullable<ServerFiles['contents']>;
 
   constructor(settings: RedisSettings, { readFile, serverFiles: files = { contents: {} } }: IssuerContext) {
     this.#readFile = readFile;
     this.#issuer = issuerUserOf(settings);
-    // The setup of 0.4 ended with a rewrite.
+    // The setup in release 0.4 finished with a rewrite, so its servers' files contain all users and modules.
     files.contents ??= Object.fromEntries(serversOf(settings).map((name) => [name, 'all']));
     this.#known = files.contents;
   }
 
-  /** Changes nothing at the server. */
+  /** Returns how the server can save its users, or why it cannot. Changes nothing on the server. */
   async inspect(server: Server): Promise<Saving> {
     const aclfile = await readSetting(server, 'aclfile');
     if (aclfile === undefined) return this.#inspectWithoutConfig(server);
     if (aclfile !== '') return { command: ACL_SAVE };
     if (!server.info['config_file']) return { obstacle: unsaved('the server has no file in which to save its users') };
-    // A leak rotation must also work without DRYRUN.
+    // If ACL DRYRUN is unavailable, assume that the rewrite is allowed, so that a rotation after a leak still works.
     if ((await server.send('ACL', 'DRYRUN', this.#issuer, 'CONFIG', 'REWRITE').catch(() => 'OK')) !== 'OK')
       return { obstacle: unsaved('the issuer is not allowed to run CONFIG REWRITE') };
     const copied = await this.#findCopied(server);
@@ -57,7 +63,10 @@ export class UserFiles {
     };
   }
 
-  /** `false` if the server has no safe way to save. That must not keep a leaked password alive, so only `inspect` objects. */
+  /**
+   * Saves the server's users. Returns `false` if there is no safe way to do so, and throws if the command fails. The
+   * first case is no error here, because it must not keep a leaked password valid. `inspect` reports it as an obstacle.
+   */
   async save(server: Server): Promise<boolean> {
     const { command } = await this.inspect(server);
     if (command === undefined) return false;
@@ -69,12 +78,15 @@ export class UserFiles {
         `${command.join(' ')} fails, so a restart would undo the change; let the server write that file and its directory (${describeError(error)})`,
       );
     }
-    // Remembers what the file has now, before a restart clears the server's statistics.
+    // Record what the file now contains, before a restart clears the command statistics that show the rewrite.
     await this.inspect(server);
     return true;
   }
 
-  /** A user or module that a rewrite may be the first to copy into the main file. */
+  /**
+   * Returns a loaded user or module that the main configuration file may not contain yet, so that a rewrite could
+   * duplicate it. Returns `undefined` if there is none.
+   */
   async #findCopied(server: Server): Promise<string | undefined> {
     const info = await readInfo(server);
     const users = await readUsers(server);
@@ -86,13 +98,17 @@ export class UserFiles {
     this.#known[server.name] = known;
     if (isRewritten) return undefined;
     const text = await this.#readMainFile(server);
-    // The setup creates the issuer's user with a command, and `default` exists without a line.
+    // Without included files, two users are safe even without a line: the setup creates the issuer's user with a
+    // command, and `default` always exists.
     const undeclared = /^\s*include\s/im.test(text ?? '') ? [] : [`user ${this.#issuer}`, `user ${DEFAULT_USER}`];
     const harmless = [...undeclared, ...(text === undefined ? known : declaredIn(text, modules))];
     return loaded.find((name) => !harmless.includes(name));
   }
 
-  /** `undefined` if the issuer cannot read it. A container has other files under the same paths. */
+  /**
+   * Returns the text of the server's main configuration file, or `undefined` if the issuer cannot read it. That
+   * includes a server on another host or in a container, where the same path refers to a different file.
+   */
   async #readMainFile({ host, info }: Server): Promise<string | undefined> {
     const path = info['config_file'] ?? '';
     if (!OWN_HOST.test(host) || isContainer(info) || !path.startsWith('/')) return undefined;
@@ -102,7 +118,7 @@ export class UserFiles {
     );
   }
 
-  /** Only the result of an earlier ACL SAVE shows whether such a server has an aclfile. */
+  /** Inspects a server on which CONFIG is unavailable. Only an earlier ACL SAVE shows whether it has an aclfile. */
   async #inspectWithoutConfig(server: Server): Promise<Saving> {
     const { succeeded, failed } = countCalls(await readInfo(server), 'acl|save');
     if (succeeded + failed > 0) this.#known[server.name] = succeeded > 0 ? ['aclfile'] : [];
@@ -119,12 +135,18 @@ export class UserFiles {
   }
 }
 
-/** The official image passes modules as arguments. So if a container has started again, its file no longer has them. */
+/**
+ * Returns the `names` that can be assumed to stay in the configuration file. For a container, that excludes modules:
+ * the official image passes them as arguments, and after a restart of the container, its file no longer contains them.
+ */
 export function lastingOf(names: readonly string[], info: Facts): readonly string[] {
   return isContainer(info) ? names.filter((name) => !name.startsWith('module ')) : names;
 }
 
-/** A line names the path of a module, and the server its name, so only their numbers can be compared. */
+/**
+ * Returns the users and modules that the configuration text declares. A `loadmodule` line contains a path while the
+ * server reports a name, so the modules count as declared only if the two counts are equal.
+ */
 function declaredIn(text: string, modules: readonly string[]): string[] {
   const hasModules = text.match(/^\s*loadmodule /gm)?.length === modules.length;
   return [...(text.match(/(?<=^ *)user \S+/gm) ?? []), ...(hasModules ? modules : [])];

@@ -1,4 +1,13 @@
-/** After a Secret is written: reads its namespace, and carries out the plan for the pods that have an earlier value. */
+/**
+ * Brings pods up to date after the agent has written a Kubernetes Secret, and reports those that may still use an
+ * earlier value, so that the rotation waits for them. Each call of `check`:
+ * 1. Reads the Secret, and the pods and workloads of its namespace.
+ * 2. Asks `planPods` what to do.
+ * 3. Annotates pods so that the kubelet refreshes their mounts, and restarts workloads by patching their templates.
+ *
+ * A workload is restarted only if it opts in, with the annotation `rollcall/restart` or the setting
+ * `restart_workloads`.
+ */
 
 import type { PermissionCheck } from '../../access-check.ts';
 import { pathOf } from '../../adapters/kubernetes.ts';
@@ -16,16 +25,24 @@ import { type Access, reviewAccess } from './review-access.ts';
 import { LAST_APPLIED, lastAppliedWithout, mountDelayOf } from './secret-annotations.ts';
 
 export interface WatchedSecret extends ConsumedStore {
+  /** The setting `restart_workloads`, with each workload as `KIND/NAME`. */
   readonly workloads?: readonly string[] | undefined;
 }
 
 type List = <R extends keyof ViewedObjects>(resource: R) => Promise<readonly ViewedObjects[R][]>;
 
-/** How old a list may be, if it is newer than the last write. */
+/**
+ * The maximum age of a cached list while the rotation waits for pods, and once all pods are up to date. In either case,
+ * the list must be newer than the agent's last change.
+ */
 const LIST_AGE_MS = { waiting: 900, settled: 30_000 } as const;
-/** The rest follows at the next check, so that a repair of the Secret never waits long. */
+/** How many pods one check annotates. The rest follow later, so that a repair of the Secret never waits long. */
 const REFRESHES_AT_ONCE = 20;
 
+/**
+ * Returns the `Consumers` of the Secret at `path`. Its `check` returns the most urgent reason why some pods are not up
+ * to date, or `undefined` if all are, and throws a `PlatformError` if a required API call fails.
+ */
 export function watchConsumers(
   { path, workloads: listed = [], service, isAdopted }: WatchedSecret,
   environment: Environment,
@@ -39,15 +56,21 @@ export function watchConsumers(
     return pathOf(namespace, resourceOf(kind), workload);
   };
   let known: { readonly version: string; readonly secret: Secret } | undefined;
+  /** When the agent last saw a new version of the Secret or restarted a workload, on the monotonic clock. */
   let changedMs = 0;
   let isSettled = false;
   let mayRefresh = true;
   let progress: ReadonlyMap<string, Progress> = new Map();
   const restarts = new Map<string, readonly number[]>();
+  /** The kinds of workload that have used the Secret. Only those kinds are listed. */
   const kinds = new Set<string>();
-  /** The workloads that use the Secret and ask for restarts, as of the last check. */
+  /** The workloads that use the Secret and have the annotation `rollcall/restart`, as of the last check. */
   let annotated: readonly string[] = [];
 
+  /**
+   * Returns the Secret, reading it once for each version. It also removes the agent's keys from kubectl's last-applied
+   * annotation and, if the Secret is adopted, marks those keys as the agent's.
+   */
   async function readSecret({ version, keys }: WrittenKeys, signal: AbortSignal): Promise<Secret> {
     if (known?.version === version) return known.secret;
     [changedMs, mayRefresh] = [view.monotonic(), true];
@@ -66,7 +89,10 @@ export function watchConsumers(
     return secret;
   }
 
-  /** A role may allow only the listed workloads. The pods of others are then named, and not restarted. */
+  /**
+   * Returns the workloads by `KIND/NAME`. RBAC may allow access only to those in `restart_workloads`. The outdated pods
+   * of other workloads are then reported, but not restarted.
+   */
   async function readWorkloads(list: List, signal: AbortSignal): Promise<ReadonlyMap<string, Workload>> {
     const found = new Map<string, Workload>();
     for (const kind of RESTARTABLE.filter((one) => kinds.has(one)))
@@ -77,7 +103,7 @@ export function watchConsumers(
     return found;
   }
 
-  /** Only ready endpoints must answer a probe. */
+  /** Returns the names of the pods that probes test, which are the ready endpoints of the probed Service. */
   async function findProbed(list: List): Promise<ReadonlySet<string>> {
     const [serviceNamespace, serviceName] = service?.probeEndpoints?.split(/[/:]/) ?? [];
     const slices = serviceNamespace === namespace ? await list('endpointslices').catch(noneIfDenied) : [];
@@ -89,7 +115,10 @@ export function watchConsumers(
     );
   }
 
-  /** A changed annotation makes the kubelet update the pod's mounts at once. It confirms nothing, so no wait depends on this. */
+  /**
+   * Changes an annotation on each pod, which makes the kubelet update the pod's mounts immediately. The kubelet gives
+   * no confirmation, so this never shortens the time that a rotation waits, and failures are ignored.
+   */
   async function refresh(changes: readonly Change[], pods: readonly Pod[], signal: AbortSignal): Promise<void> {
     const done = new Map(pods.map(({ metadata }) => [metadata.name, metadata.annotations?.[refreshAnnotation]]));
     const due = changes.filter((one) => mayRefresh && done.get(one.name) !== timeOf(one)).slice(0, REFRESHES_AT_ONCE);
@@ -109,7 +138,7 @@ export function watchConsumers(
     );
   }
 
-  /** Leaves out the permissions that only make the agent faster. */
+  /** Checks the RBAC permissions that the agent needs, without the optional ones that only make it faster. */
   async function checkAccess(signal: AbortSignal): Promise<PermissionCheck[]> {
     const review = (access: Access): Promise<PermissionCheck> => reviewAccess(cluster, access, signal);
     const checks = [await review({ verb: 'list', namespace, resource: 'pods' })];

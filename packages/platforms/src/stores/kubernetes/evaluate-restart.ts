@@ -1,4 +1,9 @@
-/** For one workload that opts in to restarts: whether it needs one, whether that is safe, and whether it has come back. */
+/**
+ * Evaluates one Kubernetes workload that has opted in to restarts after its Secret changes: whether it needs a restart,
+ * whether a restart is safe now, and whether its pods are healthy afterward. `plan-pods.ts` calls this for each such
+ * workload. A "change" of the Secret is identified by its time in milliseconds. A `Hold` is a reason why the rotation
+ * must wait for the workload.
+ */
 import { gaps, type KeyHistory } from '../../key-history.ts';
 import { hasEnded, type Pod, type Workload } from '../../kubernetes-objects.ts';
 import { usesOf } from '../../kubernetes-pods.ts';
@@ -7,7 +12,7 @@ import { restartedForMs, type WrittenSecret } from './outdated-pods.ts';
 import { holdOfHealth, isReady, PROGRESS_DEADLINE_MS } from './pod-health.ts';
 import { describeAvailability, describeRollout, hasFailed, isLeftToOperator } from './rollout.ts';
 
-/** The change that a workload has rolled out, or `open` from its first outdated pod until then. */
+/** The change that a workload has finished rolling out, or `open` while the rotation is waiting for the workload. */
 export type Progress = number | 'open';
 
 export interface Restartable {
@@ -15,31 +20,39 @@ export interface Restartable {
   readonly workload: Workload;
   readonly secret: WrittenSecret;
   readonly pods: readonly Pod[];
-  /** The latest change that each outdated pod lacks. Deleted pods are left out. */
+  /** The pods that need a restart, each with the latest change that it lacks. Pods being deleted are left out. */
   readonly outdated: ReadonlyMap<Pod, number>;
-  /** A pod sends a token that is no longer accepted. */
+  /** Whether a pod sends a token that is no longer accepted. */
   readonly isUrgent: boolean;
   readonly progress: Progress | undefined;
-  /** The changes for which the agent has last patched it. */
+  /** The changes for which the agent most recently patched the workload, with one entry for each patch. */
   readonly restarts: readonly number[];
-  /** A new run of the agent does not check the restarts for earlier changes. */
+  /** A newly started agent does not verify the health of restarts for changes before this time. */
   readonly checksFromMs: number;
 }
 
 export interface Judgment {
-  /** The change to restart it for, in its turn. */
+  /** If set, the workload needs a restart for this change, once no other workload is restarting. */
   readonly dueMs?: number;
+  /** Why the rotation must wait for this workload, or `undefined` if it need not. */
   readonly hold: Hold | undefined;
 }
 
-/** For one change. An operator that owns the workload may reset its template each time. */
+/** How often the agent patches a workload for one change. A Kubernetes operator may undo each patch. */
 export const RESTART_ATTEMPTS = 3;
 
+/**
+ * Returns whether the workload is due for a restart, and what the rotation must wait for.
+ *
+ * A restart of a StatefulSet, or of a Deployment with the strategy `Recreate`, is postponed while `holdOfPods` reports
+ * a pod, unless it is urgent. If a changed template does not replace the pods (`OnDelete` or a partition), or the patch
+ * was undone `RESTART_ATTEMPTS` times, the hold asks an operator to delete the pods one at a time.
+ */
 export function evaluateRestart(one: Restartable): Judgment {
   const { name, workload, outdated } = one;
   const old = [...outdated].filter(([pod]) => !isLeftToOperator(workload, pod));
   const dueMs = Math.max(0, ...old.map(([, changedAtMs]) => changedAtMs));
-  // The annotation makes sure that one change restarts a workload only once.
+  // The template's annotation records the change of the last restart, so that a change restarts a workload only once.
   const isDue = dueMs > restartedFor(one);
   if (workload.spec.paused === true)
     return { ...(isDue && { dueMs }), hold: old.length > 0 ? { reason: 'paused', name } : undefined };
@@ -55,7 +68,7 @@ export function evaluateRestart(one: Restartable): Judgment {
   return { hold: isByHand ? (ofPods ?? holdOfDeletion(one)) : (holdOfRollout(one) ?? ofPods) };
 }
 
-/** The last change of a key that the workload uses, or 0. The first value of a key is no change. */
+/** Returns the time of the last change to a key that the workload uses, or 0. A key's first value is not a change. */
 export function lastChangeMs({ pods, secret }: Restartable): number {
   const keys = [...secret.keys.keys()];
   const used = new Set(pods.flatMap(({ spec }) => usesOf(spec, secret.name, keys)).map(({ key }) => key));
@@ -65,7 +78,10 @@ export function lastChangeMs({ pods, secret }: Restartable): number {
   return Math.max(0, ...changed.map(([, history]) => history.at(-1)?.fromMs ?? 0));
 }
 
-/** Once it has come back, its later deployments are none of the rotation's concern. */
+/**
+ * Returns whether the rotation must still verify that the workload is healthy after the change. Once that has been
+ * verified, later deployments of the workload do not concern the rotation.
+ */
 function needsProof(one: Restartable): boolean {
   const { progress, pods, secret, checksFromMs } = one;
   if (progress === 'open') return true;
@@ -73,11 +89,14 @@ function needsProof(one: Restartable): boolean {
   const forMs = restartedFor(one);
   if (progress === changedMs) return false;
   if (forMs > checksFromMs && isCurrentChange(forMs, secret)) return true;
-  // A person has replaced the pods, or a rollback has removed the annotation.
+  // Also verify new pods without the annotation: an operator replaced them, or a rollback of the workload removed it.
   return changedMs > checksFromMs && pods.some((pod) => createdMs(pod, secret) >= changedMs);
 }
 
-/** A program may fail only when it first uses the token. */
+/**
+ * Returns a hold if a restarted pod keeps crashing within 10 minutes of the change. A program may seem healthy at
+ * first, and fail only when it first uses the token.
+ */
 function findLateCrash(one: Restartable): Hold | undefined {
   const { secret } = one;
   if (secret.nowMs - lastChangeMs(one) > PROGRESS_DEADLINE_MS) return undefined;
@@ -86,17 +105,21 @@ function findLateCrash(one: Restartable): Hold | undefined {
   return hold?.reason === 'crashing' ? hold : undefined;
 }
 
-/** Whether its controller counts the pods that are down already against `maxUnavailable`. */
+/**
+ * Returns whether the workload's controller counts pods that are already down against `maxUnavailable`, so that a
+ * restart is safe even while some pods are unhealthy.
+ */
 function keepsHealthyPods({ name, workload }: Restartable): boolean {
   return !name.startsWith('statefulset/') && workload.spec.strategy?.type !== 'Recreate';
 }
 
+/** Returns a hold for an unhealthy pod, preferring a failure. Outdated pods count only in a StatefulSet. */
 function holdOfPods({ name, workload, secret, pods, outdated }: Restartable): Hold | undefined {
   const seconds = workload.spec.progressDeadlineSeconds;
   const holds = pods.filter(isLive).flatMap((pod): Hold | [] => {
     const hold = holdOfHealth(name, pod, secret.nowMs + secret.clockAheadMs, seconds && seconds * 1_000);
     if (!outdated.has(pod)) return hold ?? [];
-    // Other controllers replace an unready pod. A StatefulSet waits for it, even after a rollback.
+    // Other controllers replace an outdated pod that is not ready. A StatefulSet waits for it, even after a rollback.
     if (isReady(pod) || !name.startsWith('statefulset/')) return [];
     return isFailure(hold) || hasReturned(secret)
       ? { reason: 'kept', name, target: `pod/${pod.metadata.name}` }
@@ -105,7 +128,10 @@ function holdOfPods({ name, workload, secret, pods, outdated }: Restartable): Ho
   return holds.find(isFailure) ?? holds[0];
 }
 
-/** Names a healthy pod only while no other is down. */
+/**
+ * Returns the hold that asks an operator to delete one outdated pod. It chooses a pod that is not ready if there is
+ * one, and suggests a healthy pod only while no other pod is down.
+ */
 function holdOfDeletion(one: Restartable): Hold {
   const { name, workload, pods, outdated } = one;
   const unready = [...outdated.keys()].find((pod) => !isReady(pod));
@@ -122,6 +148,10 @@ function holdOfRollout(one: Restartable): Hold | undefined {
   return waiting === undefined ? undefined : holdOfWait(one, waiting);
 }
 
+/**
+ * Returns a hold that waits for the rollout, or reports it as failed. StatefulSets and DaemonSets have no progress
+ * deadline of their own, so they count as failed after 10 minutes without progress.
+ */
 function holdOfWait(one: Restartable, waiting: string): Hold {
   const { name, workload, pods, secret } = one;
   const times = [restartedFor(one), lastChangeMs(one), ...pods.map((pod) => createdMs(pod, secret))];
@@ -142,7 +172,10 @@ function isCurrentChange(ms: number, { keys }: WrittenSecret): boolean {
   return ms > 0 && [...keys.values()].some((history) => history.at(-1)?.fromMs === ms);
 }
 
-/** After a rollback, there is no reason to wait for a pod that is starting with the abandoned value. */
+/**
+ * Returns whether a key is back at its previous value, as after a rollback. There is then no reason to wait for a pod
+ * that is starting with the abandoned value.
+ */
 function hasReturned({ keys }: WrittenSecret): boolean {
   return [...keys.values()].some((history) => history.length > 2 && history.at(-3)?.digest === history.at(-1)?.digest);
 }

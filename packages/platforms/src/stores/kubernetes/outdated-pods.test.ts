@@ -75,7 +75,7 @@ describe('a pod from before the change', () => {
     ).toBe(true);
   });
 
-  it('is right again after a rollback, unlike one from in between', () => {
+  it('is up to date again after a rollback, unlike a pod that started in between', () => {
     const back = secretWith(withValue(switched, 'a', 200_000));
     const outdated = [50, 100, 150, 200].filter((time) => isOutdated(podWith(variable('send'), time), back, false));
     expect(outdated).toEqual([100, 150]);
@@ -157,7 +157,7 @@ it('does not trust a pod from a period that the history has dropped', () => {
   ).toEqual([15]);
 });
 
-it('takes a listed reader of a list for a caller if no pod reads the token to send', () => {
+it('assumes that a listed workload sends a token from its list if no pod reads the token to send', () => {
   const pod = podWith(variable('other'), 50);
   expect([undefined, 'send'].map((unreadKey) => isOutdated(pod, { ...secret, unreadKey }, true))).toEqual([
     false,

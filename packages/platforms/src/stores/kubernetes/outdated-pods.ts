@@ -1,8 +1,14 @@
-/** The API shows neither the environment nor the files of a container. So the value that it has follows from times. */
+/**
+ * Infers whether a pod may still use an earlier value of a Kubernetes Secret. The API shows neither the environment nor
+ * the files of a container, so this compares times: when each key changed, and when the kubelet may have read it for
+ * that container. Variables and `subPath` mounts are read when the container starts, while the kubelet updates other
+ * mounts after a delay. In case of doubt, the pod counts as outdated.
+ */
 import { gaps, type KeyHistory, wasCurrent } from '../../key-history.ts';
 import { type Condition, hasEnded, type Pod } from '../../kubernetes-objects.ts';
 import { type SecretUse, usesOf } from '../../kubernetes-pods.ts';
 
+/** A Secret that the agent has written, with the history of the values of each of the agent's keys. */
 export interface WrittenSecret {
   readonly name: string;
   readonly keys: ReadonlyMap<string, KeyHistory>;
@@ -11,38 +17,53 @@ export interface WrittenSecret {
   readonly clockAheadMs: number;
   /** How long a kubelet may take to update a mount. */
   readonly mountDelayMs: number;
-  /** The key with the token to send, if no pod reads it. Listed workloads may then send the first token of a list. */
+  /**
+   * The key that contains the token to send, if no pod reads that key. Workloads in `restart_workloads` may then be
+   * sending the first token of a list of accepted tokens instead.
+   */
   readonly unreadKey?: string | undefined;
 }
 
-/** Both `annotated` and `listed` pods read a mount only at their start. A `listed` one may also read through the API. */
+/**
+ * How a workload has opted in to restarts: with the annotation `rollcall/restart` (`annotated`), or in the setting
+ * `restart_workloads` (`listed`). Its pods are then assumed to read even a mount only when they start. A `listed`
+ * workload may also read the Secret through the API, without referring to it in its manifest.
+ */
 export type OptIn = 'annotated' | 'listed' | undefined;
 
-/** A key of which a pod may have an earlier value. */
+/** A key for which a pod may still have an earlier value. */
 export interface Lag {
   readonly key: string;
+  /** When the key last changed. */
   readonly changedAtMs: number;
-  /** What ends it: a new container, the kubelet's next update of the mount, its next status, or its return. */
+  /**
+   * What resolves the lag: a new container (`restart`), the kubelet's next update of the mount (`mount`), the next
+   * update of the pod's status (`status`), or the return of the pod's unresponsive node (`node`).
+   */
   readonly until: 'restart' | 'mount' | 'status' | 'node';
 }
 
 /** Kubernetes rounds its times down to seconds. */
 const ROUNDING_MS = 1_000;
-/** The kubelet reads a container's variables some time before it starts the container. */
+/** How long before the start of a container the kubelet may have read its variables. */
 const CREATION_MS = 5_000;
-/** A container can run for a while before its status says so. */
+/** How long a container may already be running before its status says so. */
 const STATUS_MS = 10_000;
 
-/** The annotation with which the agent restarts a workload. Its value is the time of the change. */
+/** Returns the name of the template annotation that restarts a workload. Its value is the time of the change. */
 export function restartAnnotation(secretName: string): string {
   return `${secretName.slice(0, 240).replace(/[.-]+$/, '')}.rollcall/changed-at`;
 }
 
-/** The change for which a pod or template was restarted, or 0. */
+/** Returns the time of the change for which a pod or template was restarted, or 0 if it has no such annotation. */
 export function restartedForMs(annotations: Readonly<Record<string, string>> | undefined, secretName: string): number {
   return Date.parse(annotations?.[restartAnnotation(secretName)] ?? '') || 0;
 }
 
+/**
+ * Returns one entry for each use of a key for which the pod may have an earlier value. The list is empty if the pod is
+ * up to date, has finished, or is not scheduled yet.
+ */
 export function lagsOf(pod: Pod, secret: WrittenSecret, optIn: OptIn): readonly Lag[] {
   if (hasEnded(pod)) return [];
   const keys = [...secret.keys.keys()];
@@ -55,13 +76,14 @@ export function lagsOf(pod: Pod, secret: WrittenSecret, optIn: OptIn): readonly 
   if (optIn === 'listed' && unreadKey !== undefined)
     uses = uses.flatMap((use) => (secret.keys.has(use.key) ? [use, { ...use, key: unreadKey }] : []));
   return uses.flatMap((use) => {
-    // A key without a history is not Rollcall's.
+    // A key without a history was not written by Rollcall.
     const history = secret.keys.get(use.key);
     const until = history && evaluateUse(pod, use, history, secret, optIn !== undefined);
     return until === undefined ? [] : { key: use.key, changedAtMs: history?.at(-1)?.fromMs ?? 0, until };
   });
 }
 
+/** Returns what must happen before this use of a key has the current value, or `undefined` if it already has. */
 function evaluateUse(
   pod: Pod,
   use: SecretUse,
@@ -79,7 +101,7 @@ function evaluateUse(
     wasCurrent(history, Math.max(createdMs, fromMs), untilMs, unreadable);
   if (status?.phase === 'Pending' && spec.nodeName === undefined) return undefined;
 
-  // An init container has usually copied the value into a file for the others.
+  // An init container usually copies the value into a file for the other containers, so mount updates do not help.
   const isSetup = spec.initContainers?.includes(container) === true && container.restartPolicy !== 'Always';
   const times = { ...secret, msOf, isCurrent };
   return way === 'mount' && !readsOnce && !isSetup
@@ -88,12 +110,13 @@ function evaluateUse(
 }
 
 interface Times extends Pick<WrittenSecret, 'nowMs' | 'mountDelayMs'> {
-  /** Converts to the agent's clock. */
+  /** Converts a Kubernetes timestamp to the agent's clock, or to 0 if it is missing. */
   readonly msOf: (time: string | undefined) => number;
-  /** Whether the pod has the current value if the kubelet read it in this period. */
+  /** Returns whether the pod has the current value, whenever in this period the kubelet read the key. */
   readonly isCurrent: (fromMs: number, untilMs?: number) => boolean;
 }
 
+/** Evaluates a mount that the kubelet keeps up to date. */
 function evaluateMount(pod: Pod, { nowMs, mountDelayMs, msOf, isCurrent }: Times): Lag['until'] | undefined {
   const { metadata } = pod;
   const lost = findLossOfNode(pod);
@@ -104,6 +127,7 @@ function evaluateMount(pod: Pod, { nowMs, mountDelayMs, msOf, isCurrent }: Times
   return isCurrent(nowMs - mountDelayMs) ? undefined : 'mount';
 }
 
+/** Evaluates a value that is read only when the container starts. */
 function evaluateStart(
   { status }: Pod,
   { container, way }: SecretUse,
@@ -116,13 +140,16 @@ function evaluateStart(
   if (isStopped) return isCurrent(nowMs - (way === 'variable' ? STATUS_MS : mountDelayMs)) ? undefined : 'status';
   const startedAt = (state?.running ?? state?.terminated)?.startedAt;
   if (startedAt === undefined) return isCurrent(0) ? undefined : 'restart';
-  // The kubelet fills the volumes first, and then pulls the images, for any length of time.
+  // For a first start, the kubelet fills the volumes and then pulls the images, which can take any length of time.
   const ageOfMountMs = restartCount === 0 ? Number.POSITIVE_INFINITY : mountDelayMs;
   const readMs = msOf(startedAt) - (way === 'variable' ? CREATION_MS : ageOfMountMs);
   return isCurrent(readMs, msOf(startedAt) + ROUNDING_MS) ? undefined : 'restart';
 }
 
-/** When a kubelet is silent, the node controller clears `Ready`, and leaves the other conditions. */
+/**
+ * Returns the pod's `Ready` condition if it suggests that the node is unresponsive. When a kubelet stops reporting, the
+ * node controller sets `Ready` to false, and leaves the other conditions unchanged.
+ */
 function findLossOfNode({ status }: Pod): Condition | undefined {
   const [ready, containers] = ['Ready', 'ContainersReady'].map((type) =>
     status?.conditions?.find((one) => one.type === type),

@@ -1,4 +1,9 @@
-/** Decides which workload restarts next, which mounts to refresh, and what a rotation waits for. */
+/**
+ * Plans what to do about the pods that use a Kubernetes Secret after the agent has changed it: which workload to
+ * restart next, which pods' mounts to refresh, and what the rotation must wait for. It does no I/O, and `consumers.ts`
+ * carries out the plan. Only workloads that have opted in are restarted, one at a time. For other outdated pods, the
+ * plan contains a "hold", which blocks the rotation and usually tells an operator which command to run.
+ */
 import { hasEnded, type Job, type Pod, type Workload } from '../../kubernetes-objects.ts';
 import { missedWrapping, workloadOf } from '../../kubernetes-pods.ts';
 import { evaluateRestart, lastChangeMs, type Progress, type Restartable } from './evaluate-restart.ts';
@@ -10,31 +15,35 @@ export interface PodFacts {
   readonly namespace: string;
   readonly secret: WrittenSecret;
   readonly pods: readonly Pod[];
-  /** By `KIND/NAME`, like the other names here. It lacks those that the agent may not read. */
+  /** The workloads by `KIND/NAME`, as in the other fields. Those that the agent may not read are missing. */
   readonly workloads: ReadonlyMap<string, Workload>;
   readonly jobs: readonly Job[];
-  /** `restart_workloads`. */
+  /** The workloads in the setting `restart_workloads`. */
   readonly listed: readonly string[];
-  /** From the last plan. */
+  /** The `progress` of the previous plan. */
   readonly progress: ReadonlyMap<string, Progress>;
   /** The keys whose earlier values are no longer accepted. */
   readonly ended?: readonly string[] | undefined;
-  /** The changes for which the agent has last patched each workload. */
+  /** For each workload, the changes for which the agent most recently patched it. */
   readonly restarts: ReadonlyMap<string, readonly number[]>;
-  /** The hub itself waits until a probe shows that these pods have these keys. */
+  /** The pods and keys that probes test. The hub waits for those probes, so the plan need not wait for their mounts. */
   readonly probed: { readonly pods: ReadonlySet<string>; readonly keys: readonly string[] };
 }
 
+/** A workload or pod, and the time of the change to the Secret that it must receive. */
 export interface Change {
   readonly name: string;
   readonly changedAtMs: number;
 }
 
 export interface PodPlan {
+  /** The workloads to restart now. */
   readonly restart: readonly Change[];
-  /** Pods. */
+  /** The pods whose mounts the kubelet should refresh. */
   readonly refresh: readonly Change[];
+  /** The state to pass to the next plan. */
   readonly progress: ReadonlyMap<string, Progress>;
+  /** The most urgent reason why the rotation must wait, or `undefined` if there is none. */
   readonly finding: ReturnType<typeof describeHolds>;
 }
 
@@ -45,20 +54,27 @@ interface Lagging {
   readonly lags: readonly Lag[];
 }
 
+/** The annotation that, with the value `true`, allows the agent to restart a workload. */
 export const OPT_IN = 'rollcall/restart';
 export const RESTARTABLE: readonly string[] = ['deployment', 'statefulset', 'daemonset'];
-/** After this, a new run of the agent no longer blames an unavailable pod on a restart, unless others are still due. */
+/**
+ * For how long after a change a newly started agent still attributes an unavailable pod to the restart. The limit does
+ * not apply while any workload that opted in has outdated pods.
+ */
 const BLAME_MS = 86_400_000;
-/** After the end of its grace period. */
+/** How long after its grace period has expired a deleted pod counts as stuck. */
 const STUCK_MS = 300_000;
 
+/** Returns the plan for the current state of the namespace. It restarts at most one workload that is not paused. */
 export function planPods(facts: PodFacts): PodPlan {
   const { secret, workloads, listed } = facts;
   const podsOf = Map.groupBy(facts.pods, (pod) => {
     const { kind, name } = workloadOf(pod, facts.jobs);
     return `${kind}/${name}`;
   });
-  const [refresh, holds, optedIn]: [Change[], Hold[], OptedIn[]] = [[], [], []];
+  const refresh: Change[] = [];
+  const holds: Hold[] = [];
+  const optedIn: OptedIn[] = [];
   for (const name of new Set([...listed, ...[...podsOf.keys(), ...workloads.keys()].sort()])) {
     const workload = workloads.get(name);
     const optIn = listed.includes(name) ? 'listed' : optInOf(workload);
@@ -82,29 +98,40 @@ export function planPods(facts: PodFacts): PodPlan {
         restarts: facts.restarts.get(name) ?? [],
       });
   }
-  const { restart, progress, waits } = takeTurns(optedIn, secret.nowMs);
+  const { restart, progress, waits } = scheduleRestarts(optedIn, secret.nowMs);
   return { restart, refresh, progress, finding: describeHolds([...holds, ...waits], facts.namespace) };
 }
 
-/** One at a time, so that a value that breaks the first workload does not reach the others. */
-function takeTurns(
+/**
+ * Chooses the workloads to restart now. They restart one at a time, so that a value that breaks the first workload does
+ * not reach the others. After a failure, only a workload that sends a token that is no longer accepted restarts.
+ */
+function scheduleRestarts(
   optedIn: readonly OptedIn[],
   nowMs: number,
 ): Pick<PodPlan, 'restart' | 'progress'> & { readonly waits: readonly Hold[] } {
   const checksFromMs = optedIn.some(({ outdated }) => outdated.size > 0) ? 0 : Math.max(0, nowMs - BLAME_MS);
-  const judged = optedIn.map((one) => ({ ...one, checksFromMs })).map((one) => ({ ...one, ...evaluateRestart(one) }));
-  const isStopped = judged.some(({ hold }) => isFailure(hold));
-  const [restart, waits]: [Change[], Hold[]] = [[], []];
-  let isTurn = true;
-  for (const { name, hold, dueMs, isUrgent } of judged) {
-    if (hold === undefined || (dueMs !== undefined && (!isTurn || (isStopped && !isUrgent)))) continue;
+  const evaluated = optedIn
+    .map((one) => ({ ...one, checksFromMs }))
+    .map((one) => ({ ...one, ...evaluateRestart(one) }));
+  const isStopped = evaluated.some(({ hold }) => isFailure(hold));
+  const restart: Change[] = [];
+  const waits: Hold[] = [];
+  let mayStartRestart = true;
+  for (const { name, hold, dueMs, isUrgent } of evaluated) {
+    if (hold === undefined || (dueMs !== undefined && (!mayStartRestart || (isStopped && !isUrgent)))) continue;
     if (dueMs !== undefined) restart.push({ name, changedAtMs: dueMs });
     waits.push(hold);
-    if (hold.reason === 'rollout') isTurn = false;
+    if (hold.reason === 'rollout') mayStartRestart = false;
   }
-  return { restart, waits, progress: new Map(judged.map((one) => [one.name, one.hold ? 'open' : lastChangeMs(one)])) };
+  return {
+    restart,
+    waits,
+    progress: new Map(evaluated.map((one) => [one.name, one.hold ? 'open' : lastChangeMs(one)])),
+  };
 }
 
+/** Returns `annotated` if the workload has the annotation `rollcall/restart: "true"`, and otherwise `undefined`. */
 export function optInOf(workload: Workload | undefined): OptIn {
   return workload?.metadata.annotations?.[OPT_IN]?.toLowerCase() === 'true' ? 'annotated' : undefined;
 }
@@ -119,7 +146,10 @@ function latest(all: readonly Lagging[]): number {
   return all.flatMap(({ lags }) => lags).reduce((ms, { changedAtMs }) => Math.max(ms, changedAtMs), 0);
 }
 
-/** A rollout that is under way may bring the correction. */
+/**
+ * Returns a hold for a running pod that asked for the `rollcall run` wrapper but started without it. There is none
+ * while the workload is replacing its pods, because that rollout may correct the problem.
+ */
 function holdOfWrapping(name: string, pod: Pod, workload: Workload | undefined): Hold | undefined {
   const reason = missedWrapping(pod);
   if (reason === undefined || hasEnded(pod) || pod.metadata.deletionTimestamp !== undefined) return undefined;
@@ -127,6 +157,7 @@ function holdOfWrapping(name: string, pod: Pod, workload: Workload | undefined):
   return { reason, name, ...(reason === 'declined' && { target: `pod/${pod.metadata.name}` }) };
 }
 
+/** Returns a hold for an outdated pod that Kubernetes itself must update, start or stop. */
 function holdOfKubelet(name: string, { pod, lags }: Lagging, { secret, probed }: PodFacts): Hold | undefined {
   const { name: podName, deletionTimestamp } = pod.metadata;
   const open = lags.filter(
@@ -140,7 +171,7 @@ function holdOfKubelet(name: string, { pod, lags }: Lagging, { secret, probed }:
   return open.some(({ until }) => until === 'status') ? { reason: 'starting', name } : undefined;
 }
 
-/** For a pod that the agent does not restart. */
+/** Returns the hold for a pod that needs a restart, but whose workload the agent does not restart. */
 function holdOfOutdated(name: string, pod: Pod, workload: Workload | undefined): Hold {
   const [kind = ''] = name.split('/');
   if ((pod.spec.restartPolicy ?? 'Always') !== 'Always') return { reason: 'job', name };
