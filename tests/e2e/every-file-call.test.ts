@@ -46,7 +46,7 @@ describe.skipIf(!hasStrace)('a fault at a file call of an agent', () => {
     for (const stop of running) await stop();
   });
 
-  it('while joining leaves no state or a complete one, with the key that the hub pinned', LONG, async () => {
+  it('while joining leaves either no state, or a complete state with the key that the hub pinned', LONG, async () => {
     await joinHost('plain');
     const made = readCalls(traceOf('plain'));
     expect(new Set(made.map(({ name }) => name))).toEqual(

@@ -41,7 +41,7 @@ describe('a lost join response', () => {
 });
 
 describe('a spent token that is still configured', () => {
-  it('is ignored with a warning, and the identity that it gave is kept and used', async () => {
+  it('is ignored with a warning, and the agent keeps using the identity that it joined with', async () => {
     const agent = await fleet().joinAgent('web-1');
     const before = await fleet().agentStatus('web-1');
     await agent.kill('SIGTERM');

@@ -127,7 +127,7 @@ describe('the recorded output', () => {
     expect(found.length).toBeGreaterThanOrEqual(secrets.length);
   });
 
-  it('would reveal a bearer that was logged by mistake', () => {
+  it('is scanned in a way that detects a bearer that was logged by mistake', () => {
     const recorder = createRecorder();
     const bearer = bearerOf(masters.get(3) ?? random(32), 'raw-1', 1);
     recorder.keep('stderr', 'a careless log', Buffer.from(`level=info authorization="Bearer ${bearer}"`));

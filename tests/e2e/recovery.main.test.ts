@@ -31,7 +31,7 @@ const uses = (at: Fleet, version: number) =>
 const hasRotated = (at: Fleet) =>
   at.waitUntil('the key is rotated', async () => (await recorded(at, 'pin.rotated')) > 0);
 
-it.concurrent('a host that slept through three versions and two hub keys recovers once, and its copy is noticed', async (test) => {
+it.concurrent('a host that was offline for three versions and two hub keys recovers once, and a copy of it is detected', async (test) => {
   const at = await setUp(test);
   await at.joinAgent('awake');
   for (const _version of [2, 3, 4]) await rotateMaster(at, ['awake'], ['web']);

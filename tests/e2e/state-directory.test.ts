@@ -68,7 +68,7 @@ describe('a torn slot', () => {
     await agent.kill('SIGTERM');
   });
 
-  it('in both files stops the agent, which names them and creates no new identity', async () => {
+  it('in both state files stops the agent, which reports the files and creates no new identity', async () => {
     await prepare('torn-two');
     const dir = agents.stateOf('torn-two');
     const good = slots('torn-two').map(({ path }) => [path, readFileSync(path)] as const);

@@ -1,7 +1,7 @@
 import { it } from 'vitest';
 import { expectBugToBeCaught, expectScenarioToPass, TIMEOUT } from '../simulate.fixture.ts';
 
-it('keeps the guarantees of certificates, and every healthy host returns', TIMEOUT, () => {
+it('keeps the guarantees of certificates, and every healthy host reconnects', TIMEOUT, () => {
   expectScenarioToPass('certificates', { sweep: 100 });
 });
 

@@ -63,7 +63,7 @@ describe.each(codes)('an agent whose disk fails once with %s', (code) => {
 });
 
 describe('resetting the host key', () => {
-  it('survives a power loss at any point with the old key, or the new key and a backup', async () => {
+  it('leaves the old key, or the new key and a backup, after a power loss at any point', async () => {
     const { before, after, cuts } = await keysAfterPowerCuts(resetHostKey);
     expect(before).toEqual(new Set(['former', 'new']));
     expect([...after]).toEqual(['new']);

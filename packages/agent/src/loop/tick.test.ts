@@ -385,7 +385,7 @@ describe('a join request', () => {
   const root = makeAuthority().certificateDer;
   const bundle = { keys: [{ kty: 'EC', use: 'x509-svid', x5c: [Buffer.from(root).toString('base64')] }] };
 
-  it('verifies the hub by the token’s key hash, has no bearer, and waits until its proof is on disk', () => {
+  it('verifies the hub by the key hash in the token, carries no bearer, and is sent only after its proof is on disk', () => {
     const agent = new DrivenAgent(undefined, { joining: given });
     expect(agent.effect.type).toBe('persist');
     agent.on({ type: 'persisted' });

@@ -151,7 +151,7 @@ describe('a write of the state', () => {
 });
 
 describe('loading the state', () => {
-  it('syncs a slot that a killed agent renamed before using it', async () => {
+  it('syncs a state file to disk before using it, in case a killed agent had only renamed it', async () => {
     const seen = new Set<number | undefined>();
     for (const writes of [0, 1, 2]) {
       const { disk, inForce } = await diskWith(writes);

@@ -73,7 +73,7 @@ async function readDuringUpdates(reads: number, way: string): Promise<Counts> {
   return output;
 }
 
-it('ten thousand reads that follow the guide are consistent', async () => {
+it('ten thousand reads made as the guide describes never see a mix of two versions', async () => {
   expect(tokenText(7)).toHaveLength(23);
   const counts = await readDuringUpdates(10_000, 'opened');
   expect(counts.torn).toBe(0);

@@ -267,7 +267,7 @@ describe('no trust from a bearer', () => {
   const key = fc.oneof(fc.constant(nothing), fc.constant(malformed), fingerprint.map(valid), fingerprint.map(unknown));
   const policy = fc.constantFrom(closed, firstUseOpen, frozen);
 
-  it('a host token pins a key only if an operator approved it, or first use accepted it for a host without a pinned key', () => {
+  it('a host token pins a key only with an operator’s approval, or by trust on first use for a host without a pinned key', () => {
     let taken = 0;
     fc.assert(
       fc.property(held, key, policy, fc.constantFrom('shared-token', ...hostToken), (held, key, policy, proof) => {

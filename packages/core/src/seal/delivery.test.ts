@@ -198,7 +198,7 @@ describe('each of the seven checks has its own code', () => {
     expect(verdict(good)).toBe('accepted');
   });
 
-  test('the first failed check decides the code', () => {
+  test('the first check that fails determines the error code', () => {
     const everythingWrong = {
       ...good,
       host: 'agent-8',
@@ -216,7 +216,7 @@ describe('each of the seven checks has its own code', () => {
   });
 });
 
-describe('order of revisions', () => {
+describe('a delivery is new only if its epoch and revision are later than the current ones', () => {
   test.each<[string, { epoch: number; revision: number } | undefined, string]>([
     ['no assignment', undefined, 'new'],
     ['the previous revision', { epoch: 1, revision: 8 }, 'new'],

@@ -33,7 +33,7 @@ describe('a copy of a token', () => {
     ['after it', 'PASSWORD=hunter2-and-more', 'PASSWORD=hunter'],
     ['before it', 'PASSWORD=hunter2-and-more', 'and-more'],
     ['around it', 'PASSWORD=hunter2-and-more', 'unter2-and'],
-  ])('is not part of a longer value, with characters %s', (_name, text, guess) => {
+  ])('is not reported inside a longer value, with other characters %s', (_name, text, guess) => {
     expect(finds(text, guess)).toBe(false);
     expect(finds(text, 'hunter2-and-more')).toBe(true);
   });

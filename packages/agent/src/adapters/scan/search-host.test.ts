@@ -132,7 +132,7 @@ describe('copies of a token', () => {
     expect(placesOf(search([join(dir, 'root')]))).toEqual([linked]);
   });
 
-  it('are reported without a token in the path', () => {
+  it('are reported with any token in their path redacted', () => {
     write(`by-token/${OLD}/${NEW}`, OLD);
     expect(placesOf(search())).toEqual(['1 /by-token/[redacted]/[redacted]']);
   });

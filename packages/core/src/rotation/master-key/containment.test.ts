@@ -73,7 +73,7 @@ describe('verifiers accept every version that callers send', () => {
   });
 });
 
-describe('wrong decisions are detected', () => {
+describe('the model detects deliberately wrong rotation decisions', () => {
   const accepting: readonly Act[] = [
     { kind: 'start', reason: 'planned' },
     { kind: 'load', replica: 0 },

@@ -84,7 +84,7 @@ describe('setting a deadline', () => {
     },
   );
 
-  it('is refused if the last deadline has passed', () => {
+  it('is refused if the existing deadline has already passed', () => {
     expect(refusal([good], closed, now + 5)).toBe('window_not_shortened');
     expect(refusal([good], closed, now - 5)).toBe('window_not_shortened');
     expect(refusal([good], [], now + 5)).toBe('no_previous_version');

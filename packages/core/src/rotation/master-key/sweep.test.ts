@@ -73,7 +73,7 @@ describe('safe to retire', () => {
   });
 });
 
-describe('wrong implementations', () => {
+describe('the test cases detect deliberately wrong implementations', () => {
   const windowClosed = (rows: readonly MasterVersion[]) => {
     const previous = previousMasterVersion(rows);
     return previous !== null && !isWindowOpen(previous.verifyUntilMs, now);
@@ -201,7 +201,7 @@ describe('the sweep', () => {
     expect([healthy.notProvenOnCurrent, healthy.withoutUsablePin, healthy.pendingPin]).toEqual([[], [], []]);
   });
 
-  it('never becomes safe because of another host', () => {
+  it('never reports that retiring has become safe because a host was added', () => {
     fc.assert(
       fc.property(registry, host, (hosts, another) => {
         fc.pre(hosts.length > 0);

@@ -31,7 +31,7 @@ describe('accepted versions', () => {
     expect(liveVersions([previous(until), current])).toEqual([3]);
   });
 
-  it('do not include one without a deadline, even if the clock is before 1970', () => {
+  it('do not include a previous version without a deadline, even if the clock is before 1970', () => {
     expect(liveVersions([previous(0), current], -1)).toEqual([3]);
   });
 

@@ -54,7 +54,7 @@ describe('every verifier accepts the shared token that callers send', () => {
     }
   });
 
-  it('every rotation ends when there are no more faults', () => {
+  it('every rotation finishes once faults stop occurring', () => {
     fc.assert(
       fc.property(scenarios, (acts) => {
         const model = play(realTokenDecisions, acts);

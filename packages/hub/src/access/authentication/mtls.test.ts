@@ -111,7 +111,7 @@ describe('a client certificate', () => {
     expect(hub.registry.get('web-1')?.refusals[0]?.reason).toBe(reason);
   });
 
-  it('does not speak for another host, even with that host’s token', async () => {
+  it('cannot authenticate as another host, even with that host’s token', async () => {
     const other = await joinNew(hub, 'web-2');
     const client = connect(await issued());
     expect(await client.method({ 'x-rollcall-host': 'web-2' })).toBe(403);

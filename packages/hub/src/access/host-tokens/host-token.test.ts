@@ -386,7 +386,7 @@ describe('a random host token of a host whose agent is online', () => {
 });
 
 describe('a host key that is published with a random host token', () => {
-  it('is pinned only if first use accepts it', async () => {
+  it('is pinned only if an operator has accepted trust on first use for it', async () => {
     expect(await heartbeat()).toMatchObject({ pin: { state: 'not_accepted' } });
     await hub.wall.advance(DAY_MS);
     await heartbeat();
@@ -467,7 +467,7 @@ describe('a stolen or forged database', () => {
     },
   );
 
-  it('with a row that an attacker inserted does not accept the token of the attacker', async () => {
+  it('does not authenticate a token whose row an attacker inserted', async () => {
     const attackers = encodeToken('rch', new Uint8Array(32).fill(3));
     hub.tamper(
       `insert into host_tokens select host, 'aaaaaaaa', incarnation, ?, issued_at, seen_at, live, mac from host_tokens`,

@@ -91,7 +91,7 @@ describe('the hub’s clock', () => {
 });
 
 describe('a deadline that has passed', () => {
-  it('during hub downtime expires a leaked version, but otherwise gives hosts time to switch', async () => {
+  it('while the hub was down expires a leaked version, but in a planned rotation gives hosts time to switch', async () => {
     for (const [reason, then] of [
       ['leak', 'unauthenticated'],
       ['planned', 'done'],

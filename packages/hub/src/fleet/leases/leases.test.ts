@@ -113,7 +113,7 @@ it('waits for the grants of an earlier process, even if the timeout was lowered'
   await expectReclaimAfter(150);
 });
 
-it('ignores the wall clock', async () => {
+it('does not expire a lease early when the wall clock jumps forward', async () => {
   hub.wall.setWall(hub.wall.now() + DAY_MS);
   hub.clock.accept(hub.clock.wallTime());
   await expectReclaimAfter(60);
@@ -142,7 +142,7 @@ it('reclaims a removed host, and never repeats its numbers', async () => {
   expect(await codeOf(hub.leases.reclaim('web-8', operator))).toBe('host_unknown');
 });
 
-it('does not repeat a number that a restored database has forgotten', async () => {
+it('does not reuse a fencing number that is missing from a restored database', async () => {
   const row = await hub.db.selectFrom('leases').selectAll().executeTakeFirstOrThrow();
   await expectReclaimAfter(60);
   await hub.db.updateTable('leases').set(row).execute();

@@ -48,7 +48,7 @@ it('names the suite in the answer to a replayed heartbeat too, because an agent 
   expect((await host.heartbeat(hub, same)).pin.nextSuite).toBeUndefined();
 });
 
-describe('an X-Wing pin does not go back', () => {
+describe('a pinned X-Wing key cannot be downgraded to X25519', () => {
   it('by a key rotation', async () => {
     expect(await codeOf(prove(hub, host, { next: oldKey() }))).toBe('host_key_downgrade');
     await prove(hub, host, { next: createHostKey() });

@@ -258,7 +258,7 @@ it('does not wait for a suspended host that has no turn', async () => {
   expect(holders()).toEqual(['c']);
 });
 
-it('keeps the budget in a rehearsal, and in its rollback', async () => {
+it('stays within the restart budget in a rehearsal, and in its rollback', async () => {
   await startRehearsal(hub, { secret: 'db', observeMs: 1_000 }, operator);
   expect(await restartAll()).toEqual(['a', 'b', 'c']);
   await settle(HOUR_MS);
@@ -322,7 +322,7 @@ it.each([
   expect([sent, holders()]).toMatchObject([expected, returns ? ['b'] : []]);
 });
 
-it('stops at a program that does not come back, tells a person once, and goes on when it runs again', async () => {
+it('stops restarts at a program that does not become healthy, alerts once, and continues when it runs again', async () => {
   const { sent, notify } = receiveNotices();
   for (const secret of SECRETS) await rotate(secret, { deadlineMs: hub.clock.now() + 9 * HOUR_MS });
   await notify();
@@ -454,7 +454,7 @@ it('counts a restart whose turn the database has lost', async () => {
   expect([holders(), await restartAll()]).toEqual([['a'], ['a', 'b', 'c']]);
 });
 
-it('grants no second turn from an outdated cache', async () => {
+it('does not grant a second restart slot because of an outdated cache', async () => {
   const [a, b] = machines;
   await rotate('db', { deadlineMs: hub.clock.now() + HOUR_MS });
   await settle();

@@ -50,7 +50,7 @@ async function verifyExport(after = 0): Promise<string> {
   return codeOf(verifyAuditExport([utf8(`${lines.join('\n')}\n`)], { trust: trust(), after, hosts: [] }));
 }
 
-it('keeps one tree when two replicas append and transactions roll back', async () => {
+it('keeps the log consistent when two replicas append and transactions roll back', async () => {
   const other = await hub.replica('b');
   const heads: TreeHead[] = [];
   for (let round = 1; round <= 5; round += 1) {

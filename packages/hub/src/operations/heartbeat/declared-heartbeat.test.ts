@@ -31,7 +31,7 @@ it('updates the liveness of a host that has only used a shared token, and shows 
   expect(await codeOf(heartbeatAs('old-1', {}, `${OLD_TOKEN}x`))).toBe('unauthenticated');
 });
 
-it('does not change a host that has ever used a host token, but is counted and shown', async () => {
+it('counts and flags a shared-token heartbeat for a host that has used a host token, but does not apply it', async () => {
   const host = await joinNew(hub, 'agent-7');
   const before = { ...(await rowOf('agent-7')) };
   await hub.wall.advance(120_000);

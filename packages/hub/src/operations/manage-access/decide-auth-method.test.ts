@@ -245,7 +245,7 @@ describe('a row that this hub did not write', () => {
     expect([await send(OLD_TOKEN, 'agent-7'), await send(OLD_TOKEN, 'unknown-host')]).toEqual(['unavailable', YES]);
   });
 
-  it('of one host affects only that host', async () => {
+  it('makes the hub answer 503 only to the host that the row belongs to', async () => {
     await refuse('host-token', { host: 'printer-1' });
     hub.tamper('update auth_policies set accepted = 1');
     hub = await hub.restart();

@@ -60,7 +60,7 @@ describe.each([
   ['a recovery', {}],
   ['a key rotation', { next }],
 ])('%s', (_name, asked) => {
-  it('needs an unchanged proof of the pinned key, and uses up the challenge', async () => {
+  it('accepts only an unmodified proof made with the pinned key, and accepts it only once', async () => {
     expect(await codeOf(prove(hub, { ...host, key: createHostKey() }, asked))).toBe('challenge_unopenable');
     const body = keyProofBody(hub, host, asked);
     const { nextKey, attempt } = keyProofBody(hub, host, { next: createHostKey(), attempt: 9 });

@@ -210,7 +210,7 @@ describe('a shared token', () => {
     expect(await verifyOld()).toBe('unauthenticated');
   });
 
-  it('that leaked stays rejected after a wrong time has passed its deadline', async () => {
+  it('that leaked stays rejected if a wrong clock was confirmed past its deadline and then corrected', async () => {
     await leak();
     hub.wall.setWall(START_MS + 400 * DAY_MS);
     expect(await verifyOld()).toBe('unavailable');

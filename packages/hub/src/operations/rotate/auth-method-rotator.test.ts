@@ -83,7 +83,7 @@ async function waitQuietWindow(): Promise<void> {
 }
 
 describe('disabling shared tokens', () => {
-  it('waits until every host uses a host token, no shared token was used for the quiet window, and the hub rejects it', async () => {
+  it('finishes only once every host uses a host token, no shared token was used for the quiet window, and the hub rejects it', async () => {
     await useSharedToken('web-2');
     await start();
     expect(await advance()).toBe('done');

@@ -126,7 +126,7 @@ describe('a cutover', () => {
     expect([rotation.phase, unverified?.[0]?.code, restarts().flat()]).toEqual(['accept', 'one_version', []]);
   });
 
-  it('switches nobody while the trial restart fails', async () => {
+  it('switches no host while the trial restart fails', async () => {
     peers[0].failsWith = 1;
     await start();
     await rounds(20);

@@ -275,7 +275,7 @@ describe('Readable keys', () => {
     },
   );
 
-  it('lets no deadline, leak or timer end a version that encrypts', async () => {
+  it('never lets a deadline, a leak or a timer remove a version of an encryption key that data may need', async () => {
     await create(ENCRYPTS);
     const deadlineMs = hub.clock.now() + HOUR_MS;
     expect([await start({ deadlineMs }), await start({ overwrite: true })]).toEqual([

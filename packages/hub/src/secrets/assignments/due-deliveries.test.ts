@@ -80,7 +80,7 @@ describe('a due delivery', () => {
 });
 
 describe('a new host key', () => {
-  it('opens deliveries only once it is approved, and then the old key no longer does', async () => {
+  it('can decrypt deliveries only after it is approved, and the old key then no longer can', async () => {
     const host = await joinNew(hub, 'agent-7');
     const a = host.key;
     const b = createHostKey();

@@ -99,7 +99,7 @@ it('a report of an earlier revision does not acknowledge the assigned one', asyn
   expect((await findAssignment(hub.db, hub.vault, 'agent-7', 'master'))?.ackedRevision).toBe(2);
 });
 
-it('a proof counts only for that host', async () => {
+it('a proof counts only for the host that sent it', async () => {
   const other = await joinNew(hub, 'agent-8');
   expect(hub.registry.get('agent-7')).toMatchObject({
     provenVersion: null,

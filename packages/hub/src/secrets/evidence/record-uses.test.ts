@@ -33,14 +33,14 @@ it('the control: a host that sends no shared token, or the new version, is not c
   expect([await heartbeat(), quietForMs()]).toEqual(['done', 0]);
 });
 
-it('a program that repeats the same heartbeat is counted', async () => {
+it('counts each use of the old token, even if a program repeats the same heartbeat', async () => {
   for (let round = 0; round < 3; round += 1) {
     await hub.wall.advance(HOUR_MS);
     expect([await heartbeat({ body: { seq: 1 } }), quietForMs()]).toEqual(['done', 0]);
   }
 });
 
-it('a host that still uses its previous incarnation is counted', async () => {
+it('counts a use of the old token by a host that authenticates with its previous incarnation', async () => {
   const former = host.bearer();
   const key = createHostKey();
   await host.heartbeat(hub, { key, tokens: [] });

@@ -230,7 +230,7 @@ describe('a service', () => {
     expect(await found()).toMatchObject({ code: 'quiet_window' });
   });
 
-  it('must report who uses it', async () => {
+  it('blocks the rotation while it does not report its callers', async () => {
     await reachObserve();
     await rounds(quiet, () => [api({ usage: null })]);
     expect(await blockers()).toBe('web-1/api usage_unreported');
