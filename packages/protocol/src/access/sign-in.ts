@@ -1,4 +1,8 @@
-/** Signing in to the dashboard: one-time links, sessions and OpenID Connect. */
+/**
+ * Defines the hub's HTTP routes for signing in to the dashboard, and which operator routes a dashboard session may
+ * call. An operator creates a one-time sign-in link, and the browser exchanges the code in that link for a session.
+ * Signing in through OpenID Connect finishes with a redirect to such a link.
+ */
 import { Type } from 'typebox';
 import { count } from '../heartbeat/heartbeat.ts';
 import { revocation } from '../schema/revocation.ts';
@@ -53,7 +57,7 @@ export const signInRoutes = {
   ),
 } as const;
 
-/** The paths of the changes that the dashboard's page offers. The hub also limits the bodies of some. */
+/** The paths of the write operations that the dashboard offers. The hub also restricts the request bodies of some. */
 const pageChanges: ReadonlySet<string> = new Set([
   ...['suspend', 'resume', 'evict', 'recover'].map((verb) => `/v1/hosts/:host/${verb}`),
   ...['approve', 'reject'].map((verb) => `/v1/pins/:host/${verb}`),
@@ -63,7 +67,10 @@ const pageChanges: ReadonlySet<string> = new Set([
   '/v1/rehearsals',
 ]);
 
-/** Whether a dashboard session may call this operator route. A session is easier to steal than a token, so it can do less. */
+/**
+ * Returns whether a dashboard session may call this operator route: any GET, and the writes in `pageChanges`. A session
+ * is easier to steal than an operator token, so it is allowed less.
+ */
 export function isOpenToSessions({ method, path }: Route): boolean {
   return method === 'GET' || pageChanges.has(path);
 }

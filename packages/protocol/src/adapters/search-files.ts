@@ -1,6 +1,7 @@
 /**
- * Read-only file search on a live system, where files may disappear, grow, or turn out to be pipes or devices.
- * Synchronous, with one file open at a time.
+ * Lists and reads files for the scan, which searches a host for copies of a secret. It only reads, and is written for a
+ * live system, where files may disappear, grow, or turn out to be pipes or devices. All functions are synchronous, and
+ * keep one file open at a time.
  */
 import {
   closeSync,
@@ -19,8 +20,9 @@ import { visitLayers } from '@rollcall/core/search';
 import { codeOf } from './file-info.ts';
 
 export interface FoundEntry {
+  /** `unread` is an entry that exists but cannot be read. `too_large` is an entry whose path is too long to open. */
   readonly kind: 'file' | 'link' | 'unread' | 'too_large';
-  /** For display and filters. Bytes that are not UTF-8 become U+FFFD, so this path may not exist. */
+  /** The path for display and filters. Bytes that are not UTF-8 become U+FFFD, so this path may not exist. */
   readonly path: string;
   /** The path to open. */
   readonly rawPath: Buffer;
@@ -31,8 +33,9 @@ function entryAt<Kind>(kind: Kind, rawPath: Buffer) {
 }
 
 /**
- * Everything below `root`, or `root` itself if it is a file. Links are listed and not followed, so a loop does no harm. `unread`: a
- * directory that exists, but cannot be read. `too_large`: a directory whose path is too long.
+ * Yields every file and symbolic link below `root`, or `root` itself if it is a file, except the paths that `isSkipped`
+ * selects. Links are not followed, so a loop does no harm. A directory that cannot be listed is yielded as `unread` or
+ * `too_large`, and one that has disappeared is omitted.
  */
 export function* listFiles(root: string | Buffer, isSkipped: (path: string) => boolean): Generator<FoundEntry> {
   const top: Buffer = Buffer.from(root);
@@ -52,15 +55,16 @@ export function* listFiles(root: string | Buffer, isSkipped: (path: string) => b
 }
 
 export interface ReachedEntry extends FoundEntry {
-  /** Differs from `path` for the target of a link. */
+  /** The path at which the entry was found. For a followed link, this is the link, and `path` is its target. */
   readonly listedPath: string;
-  /** Set if the entry is outside the roots, in this directory that a link points to. */
+  /** If the entry is outside the roots: the directory, reached through a link, below which it was found. */
   readonly linkedDirectory: string | undefined;
 }
 
 /**
- * Everything below `roots`, which must be real paths, and then below each directory that a link points to. A link to
- * one of its own parent directories is not followed, because it would add the whole disk. `link`: nothing to read.
+ * Like `listFiles`, but follows links. Yields everything below `roots`, which must be real paths, and then below each
+ * directory that a link points to. A link to a file is yielded as that file, and an entry of the kind `link` has
+ * nothing to read. A link to one of its own parent directories is not followed, because it could add the whole disk.
  */
 export function* reachFiles(
   roots: readonly Buffer[],
@@ -85,13 +89,17 @@ export function* reachFiles(
   }
 }
 
+/** Returns whether `path` is `directory` or inside it. */
 export function isWithin(path: string, directory: string): boolean {
   return directory === '/' || `${path}/`.startsWith(`${directory}/`);
 }
 
 type LinkTarget = Omit<FoundEntry, 'kind'> & { readonly kind: FoundEntry['kind'] | 'directory' };
 
-/** The file or directory that a link points to, or `undefined` if it points to something else or to nothing. Never throws. */
+/**
+ * Returns the file or directory that a link points to, or `undefined` if it points to something else or to nothing.
+ * Never throws: a link that cannot be resolved for another reason is returned as `unread` or `too_large`.
+ */
 function followLink(link: Buffer): LinkTarget | undefined {
   try {
     const target = resolveLink(link);
@@ -105,9 +113,12 @@ function followLink(link: Buffer): LinkTarget | undefined {
   }
 }
 
-/** Any user can link to a file here that even root cannot read. /dev/shm holds ordinary files. */
+/**
+ * Matches /proc, /sys and the entries of /dev, into which links are not followed, because any user could link to a file
+ * there that even root cannot read. /dev/shm is exempt, because it contains ordinary files.
+ */
 const KERNEL_PATH = /^\/(?:proc$|sys$|dev\/(?!shm(?:\/|$)))/;
-/** The limit of Linux. */
+/** The most links that Linux follows in one path. */
 const MAX_LINKS = 40;
 
 /**
@@ -132,7 +143,7 @@ function resolveLink(link: Buffer): Buffer | undefined {
   return Buffer.from(resolved, 'latin1');
 }
 
-/** An operator chose the root, so a root that cannot be searched is always reported, unless it does not exist. */
+/** Classifies a root that could not be listed. An operator chose it, so it is reported unless it does not exist. */
 function kindOfRoot(root: Buffer): 'file' | 'unread' | 'gone' {
   try {
     return lstatSync(root).isFile() ? 'file' : 'unread';
@@ -165,15 +176,16 @@ export interface ReadLimits {
   readonly maxBytes: number;
   /** Passed to `visitLayers`. */
   readonly layers?: Parameters<typeof visitLayers>[2];
-  /** Memory to read into, if the file fits. `visit` must not keep a piece then. */
+  /** A buffer to reuse for the content, if the file fits. `visit` must then not keep a piece after it returns. */
   readonly scratch?: Buffer;
   /** Called with the open file before it is read. */
   readonly beforeRead?: (fd: number, stat: Stats) => void;
 }
 
 /**
- * Calls `visit` with the content of a file and with its decoded forms, piece by piece, until it returns `true`.
- * `gone`: the file or its process does not exist anymore, or something other than a file has replaced it.
+ * Calls `visit` with the content of a file and with its decoded forms, piece by piece, until `visit` returns `true`.
+ * Returns `read` on success, `unread` if the file cannot be read, and `too_large` if it exceeds a limit. Returns `gone`
+ * if the file or its process no longer exists, or something other than a regular file has replaced it.
  */
 export function readPieces(
   path: string | Buffer,
@@ -206,8 +218,9 @@ export function readPieces(
 }
 
 /**
- * Opens a file so that reading it leaves its access time as it is, because that shows whether a program has read a managed
- * file. Only root and the file's owner may do so, and for other users it opens the file in the usual way.
+ * Opens a file so that reading it does not update its access time, and returns the descriptor. Rollcall uses access
+ * times to tell whether a program has read a managed file. Only root and the file's owner may use O_NOATIME, so for
+ * other users the file is opened normally.
  */
 export function openWithoutAccessTime(path: string | Buffer, flags: number): number {
   try {
@@ -218,12 +231,13 @@ export function openWithoutAccessTime(path: string | Buffer, flags: number): num
   }
 }
 
-/** Files in /proc report a size of 0. */
+/** The room to allocate beyond a file's reported size, because files in /proc report a size of 0. */
 const MIN_BYTES = 16_384;
 
 /**
- * `unread` blocks rotations, so it excludes errors that any user can cause with the shape of their own directories: an
- * overlong path, or an entry that was replaced with a link (`ELOOP`) or a socket (`ENXIO`) after it was listed.
+ * Classifies a file system error. `unread` blocks rotations, so it is not used for errors that any user can cause in
+ * their own directories: an overlong path, or an entry that was replaced with a link (`ELOOP`) or a socket (`ENXIO`)
+ * after it was listed.
  */
 function outcomeOf(error: unknown): 'unread' | 'too_large' | 'gone' {
   const code = codeOf(error);

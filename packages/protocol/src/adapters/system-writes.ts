@@ -1,14 +1,21 @@
-/** Implements `FileWrites` on the real file system. */
+/**
+ * Implements `FileWrites` on the real file system: the operations (create, rename, remove and sync) with which
+ * `@rollcall/core/internal/replace-atomically` replaces a file atomically.
+ */
 import { constants, type FileHandle, open, rename, unlink } from 'node:fs/promises';
 import type { FileWrites } from '@rollcall/core/internal/replace-atomically';
 import type { WritableFile } from '@rollcall/core/ports';
 
+/** An open file that also exposes its Node handle. */
 export interface SystemFile extends WritableFile {
   readonly handle: FileHandle;
 }
 
 export const systemWrites: FileWrites<SystemFile> = {
-  /** The umask applies. Setting the mode afterward would fail on some disks for backups, such as FAT. */
+  /**
+   * Creates a file, and fails if the path already exists. The umask applies to `mode`. The mode is not set again
+   * afterward, because that would fail on some file systems that are used for backups, such as FAT.
+   */
   async create(path, mode) {
     const handle = await open(path, 'wx', mode);
     return {

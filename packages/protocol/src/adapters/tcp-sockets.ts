@@ -1,4 +1,7 @@
-/** The TCP sockets of this network namespace, from the tables of Linux. */
+/**
+ * Lists TCP sockets by parsing Linux's /proc/net/tcp and /proc/net/tcp6. Rollcall uses this to find out which user
+ * listens on a port, and which connections are open.
+ */
 import { closeSync, openSync, read } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { SocketAddress } from 'node:net';
@@ -10,17 +13,21 @@ interface Endpoint {
   readonly port: number;
 }
 
+/** One socket. `address` and `port` are its local end. */
 export interface TcpSocket extends Endpoint {
   readonly remote: Endpoint;
   readonly isListening: boolean;
-  /** For a listener, the connections that wait to be accepted. */
+  /** For a listener, the number of connections that are waiting to be accepted. */
   readonly queued: number;
   readonly uid: number;
-  /** `0` if no process holds the socket. */
+  /** The socket's inode number, or `0` if no process has the socket open. */
   readonly inode: string;
 }
 
-/** The sockets with this local port, or one of these remote ports, in the network of `pid`. Rejects if a table is unreadable. */
+/**
+ * Returns the IPv4 and IPv6 sockets that have the local port `port` or one of `remotePorts`. Reads the network
+ * namespace of the process `pid`, or by default that of this process. Throws if a table is unreadable.
+ */
 export async function readTcpSockets(
   port: number,
   remotePorts?: ReadonlySet<number>,
@@ -39,11 +46,11 @@ export async function readTcpSockets(
 }
 
 /**
- * The listeners of one address family. They come first in its table, so the kernel need not print the connections.
- * Rejects if the table is unreadable.
+ * Returns the sockets that listen on `port` in one address family. Throws if the table is unreadable. It is cheaper
+ * than `readTcpSockets`: listeners come first in the table, so it stops reading at the first connection.
  */
 export async function readTcpListeners(port: number, isIPv6: boolean): Promise<readonly TcpSocket[]> {
-  // Only the read can take long. Each turn of the thread pool costs more than these other calls.
+  // Open and close synchronously. Only the read can be slow, and a trip through the thread pool costs more than these.
   const table = openSync(isIPv6 ? '/proc/net/tcp6' : '/proc/net/tcp', 'r');
   try {
     const buffer = Buffer.alloc(4_096);
@@ -87,13 +94,14 @@ function parseTable(text: string, port: number, remotePorts?: ReadonlySet<number
 }
 
 const LISTEN = '0A';
+/** Matches a row of the table whose state is not LISTEN. */
 const OTHER_STATE = /\n *\d+: \S+ \S+ 0[^A] /;
 
 function portOf(endpoint: string): number {
   return Number.parseInt(endpoint.slice(-4), 16);
 }
 
-/** The kernel prints an address as 32-bit words in the byte order of the machine. */
+/** Parses a hexadecimal `ADDRESS:PORT`. The kernel prints the address as 32-bit words in the machine's byte order. */
 function parseEndpoint(text: string): Endpoint {
   const bytes = Buffer.from(text.slice(0, -5), 'hex');
   if (endianness() === 'LE') bytes.swap32();
@@ -104,6 +112,7 @@ function parseEndpoint(text: string): Endpoint {
   return { address: unmapped(address), port: portOf(text) };
 }
 
+/** Converts an IPv4-mapped IPv6 address such as `::ffff:10.0.0.1` to IPv4. Returns other addresses unchanged. */
 export function unmapped(address: string): string {
   return address.replace(/^::ffff:(?=\d+\.)/, '');
 }

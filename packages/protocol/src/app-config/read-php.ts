@@ -1,4 +1,9 @@
-/** Reads the texts that a PHP configuration assigns to variables, constants, properties and keys of arrays. It runs nothing. */
+/**
+ * Extracts settings from a PHP configuration file, such as wp-config.php, so that Rollcall can find a secret or a
+ * database login in it. A setting is a value that the file assigns to a variable, constant, property or array key. The
+ * file is parsed but never run, so a value that the code computes is reported as a "doubt": a setting with no value and
+ * a reason.
+ */
 import type { EnvVariable } from '@rollcall/core/keys';
 import { Engine } from 'php-parser';
 import { doubt, type Setting, type Unreadable } from './setting.ts';
@@ -24,11 +29,11 @@ interface Node {
 interface Assignment {
   readonly path: readonly string[];
   readonly value: Node;
-  /** As with `.=` and `??=`, the result depends on the earlier value. */
+  /** Whether the result depends on the earlier value, as with `.=` and `??=`. */
   readonly isUpdate?: boolean;
 }
 
-/** Such a variable contains all settings, so its name says nothing. */
+/** Matches variables that contain all settings, such as `$config`. Their names are left out of a setting's path. */
 const WHOLE = /^(?:config|conf|cfg|settings|this)$/i;
 const SECRET_NAME = /pass|secret|token|key$|salt$/i;
 const LITERALS = ['string', 'number', 'nowdoc'];
@@ -46,7 +51,7 @@ export function readPhp(text: string): Setting[] | Unreadable {
   }
 }
 
-/** `outer` is the path of the array that contains this part of the syntax tree. */
+/** Returns all assignments in a part of the syntax tree. `outer` is the path of the array that contains the part. */
 function findAssignments(part: unknown, outer: readonly string[]): Assignment[] {
   if (typeof part !== 'object' || part === null) return [];
   const own = readAssignment(part as Node, outer);
@@ -92,11 +97,15 @@ function nameOf(node: Node | undefined): string {
   return typeof node?.name === 'object' ? nameOf(node.name) : (node?.name ?? '');
 }
 
+/** Returns the text of a string literal that is usable as part of a path, or `''`. */
 function keyOf(node: Node | null | undefined): string {
   return node?.kind === 'string' && typeof node.value === 'string' && /^[\w.-]+$/.test(node.value) ? node.value : '';
 }
 
-/** A computed value is a setting only if it is partly text, if it may be a secret, or if it competes with a literal. */
+/**
+ * Turns assignments into settings. A computed value is included, as a doubt, only if it is partly literal text, if its
+ * name suggests a secret, or if the file also assigns a literal to the same path.
+ */
 function toSettings(assignments: readonly Assignment[]): Setting[] {
   const literalPaths = new Set(assignments.filter(isLiteral).map(({ path }) => path.join('/')));
   const settings: Setting[] = [];
@@ -111,8 +120,8 @@ function toSettings(assignments: readonly Assignment[]): Setting[] {
       settings.push({ path, reading: readLiteral(value, line) });
       for (let length = 1; length <= path.length; length += 1) seen.add(path.slice(0, length).join('/'));
     } else if (seen.has(id) && !assignment.isUpdate && value.kind !== 'array') {
-      // This replaces the setting, or the whole array that contains it.
-      // Doubts are left out, because each further replacement would double them.
+      // A computed value replaces an earlier setting, or the whole array that contains it, so add a doubt for each one.
+      // Skip existing doubts, because each further replacement would double their number.
       const replaced = settings.filter(
         (one) => one.reading.value !== null && path.every((part, at) => one.path[at] === part),
       );
@@ -132,12 +141,16 @@ function readLiteral({ kind, raw = '', value }: Node, line: number): EnvVariable
   const text = typeof value === 'string' ? value : '';
   if (text.includes('\n')) return doubt(line, 'the value has a line break');
   if (kind !== 'string') return { line, value: text };
-  // php-parser replaces escapes in two passes, and so misreads an escaped backslash before another escape.
+  // Decode the raw text here. php-parser replaces escapes in two passes, and so misreads an escaped backslash that
+  // precedes another escape.
   if (raw.startsWith("'")) return { line, value: raw.slice(1, -1).replaceAll(/\\(['\\])/g, '$1') };
   return raw.includes('\\') ? doubt(line, 'it contains an escape sequence in double quotes') : { line, value: text };
 }
 
-/** Debian's `$dbpass`, Nextcloud's `dbpassword` and MediaWiki's `$wgDBpassword` belong to a login. */
+/**
+ * Rewrites names such as Debian's `$dbpass`, Nextcloud's `dbpassword` and MediaWiki's `$wgDBpassword` to the form
+ * `db_…`, so that they are recognized as parts of a database login.
+ */
 function nameDatabase(path: readonly string[]): string[] {
   return path.map((part) =>
     part

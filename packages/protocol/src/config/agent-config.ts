@@ -1,4 +1,9 @@
-/** The configuration of an agent. */
+/**
+ * Defines the agent's configuration: a table with every key, its type and its description, and the function that reads
+ * and validates it. Values come from the main YAML file, environment variables and flags. Drop-in files, such as those
+ * that `rollcall service connect` writes, can add token files, units, checks and issuers. `isLive` marks the keys that
+ * a reload applies without a restart.
+ */
 
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
@@ -26,7 +31,7 @@ import { daemonSocketList, workloadSocketList } from './socket-config.ts';
 import { clashes, isWithin, type TokenFileConfig, tokenFileList, trueOrFalse } from './token-file-config.ts';
 import { findRepeatedUnits, unitList } from './unit-config.ts';
 
-/** The setting that narrows the search of processes. */
+/** The values of `scan_processes`, which limits the processes that the agent searches for copies of secrets. */
 const processScope: FlagKind<'all' | 'none' | number> = {
   parse: (value) => (value === 'all' || value === 'none' ? value : positive.parse(value)),
   accepts: 'must be all, none or a process id',
@@ -201,7 +206,10 @@ export const agentConfigTable = {
 
 export type AgentConfig = ConfigOf<typeof agentConfigTable>;
 
-/** Throws `config_invalid` for invalid or conflicting values. */
+/**
+ * Returns the agent's configuration. Flags override environment variables, which override the main file `source`. The
+ * drop-ins then add their entries, in order. Throws `config_invalid` for invalid or conflicting values.
+ */
 export function readAgentConfig(
   source: ConfigSource | undefined,
   environment: Given,
@@ -220,7 +228,11 @@ const dropInTable = {
   issuers: agentConfigTable.issuers,
 };
 
-/** A drop-in file can only add token files, units, checks and issuers, so no file overrides another. */
+/**
+ * Adds a drop-in's token files, units, checks and issuers to `config`. A drop-in can set nothing else, so no file
+ * overrides another. If its only token file is a managed file, the drop-in's `# Approved:` line lists the locations in
+ * that file where the agent may write. Throws `config_invalid` for a conflict with an earlier entry.
+ */
 function withDropIn(config: AgentConfig, dropIn: ConfigSource): AgentConfig {
   const { tokenFiles: earlier = [] } = config;
   const { tokenFiles: added = [], units, checks, issuers } = readConfig(dropInTable, dropIn, {}, {});
@@ -260,7 +272,10 @@ function assertAgentConfig(config: AgentConfig): void {
   if (problems.length > 0) throw new RollcallError('config_invalid', { problems });
 }
 
-/** The state directory is private to the agent, but other programs read token files. */
+/**
+ * Returns a problem if a token file overlaps the state directory. That directory is private to the agent, but other
+ * programs must read token files.
+ */
 function outsideState({ name, path }: TokenFileConfig, stateDir: string | undefined): string | undefined {
   const overlaps = stateDir !== undefined && (isWithin(path, stateDir) || isWithin(stateDir, path));
   return overlaps ? `token_files.path: ${name} must not overlap the state directory` : undefined;

@@ -59,7 +59,7 @@ describe('a check', () => {
     expect(problemsOf({ checks: [CHECK] }, { token_files: [FILE] })).toBe('accepted');
   });
 
-  it('gets a valid name from the longest name of a service', () => {
+  it('has a valid name even if its service has the longest possible name', () => {
     expect(checkNameOf('hostd')).toBe('hostd-check');
     expect(problemsOf({ checks: [{ ...CHECK, name: checkNameOf('a'.repeat(64)) }] })).toBe('accepted');
   });

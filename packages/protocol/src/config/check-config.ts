@@ -1,4 +1,8 @@
-/** The commands that test a secret against a real server. `rollcall service connect --check` writes these entries. */
+/**
+ * Defines the `checks` list in the agent's configuration, which `rollcall service connect --check` writes. A check is
+ * the operator's own shell command that tests one value of a secret against the real server. The agent runs it after a
+ * change, to learn which versions the server accepts.
+ */
 
 import { parseMetricSelector } from '@rollcall/core/internal/metrics-text';
 import { limits } from '@rollcall/core/limits';
@@ -12,20 +16,20 @@ export interface CheckConfig {
   /** The name of the service that the agent reports for this check. */
   readonly name: string;
   readonly secret: string;
-  /** A line for the shell. It exits with 0 if the server accepts the value in `$SECRET` and `$SECRET_FILE`. */
+  /** A shell command that exits with 0 if the server accepts the value in `$SECRET` and `$SECRET_FILE`. */
   readonly command: string;
-  /** A line for the shell that makes the server accept the value in `$SECRET` instead of `$OLD_SECRET`. */
+  /** A shell command that makes the server accept the value in `$SECRET` instead of `$OLD_SECRET`. */
   readonly setCommand?: string;
   /** The paths or names of the token files that the program must have loaded before the command runs. */
   readonly tokenFiles: readonly string[];
   /** The program that the check belongs to. The command runs as the user of this unit, unless `user` is set. */
   readonly unit?: string;
   readonly user?: string;
-  /** The command also succeeds with a wrong value, so it shows only that the server answers. */
+  /** Whether the command also succeeds with a wrong value, so that it shows only that the server responds. */
   readonly healthOnly?: boolean;
-  /** The page of Prometheus metrics that contains `usageMetric`. */
+  /** The URL of the Prometheus metrics that contain `usageMetric`. */
   readonly metricsUrl?: string;
-  /** Selects the counter of the requests that used the secondary token. */
+  /** Selects the counter of requests that used the secondary token, the second token that the server accepts. */
   readonly usageMetric?: string;
 }
 
@@ -113,6 +117,7 @@ const itemTable = {
   },
 } as const;
 
+/** Parses and validates the `checks` list. */
 export const checkList: ConfigList<CheckConfig> = listOf(itemTable, {
   maxItems: limits.tokenFilesPerHost,
   problemsOf: ({ metricsUrl, usageMetric, setCommand, healthOnly }) => {
@@ -138,12 +143,18 @@ export function findRepeatedChecks(
   );
 }
 
-/** Returns the name of the check of a service. A front of that service reports under the name without the suffix. */
+/**
+ * Returns the name of a service's check: the service's name, shortened if necessary, followed by `-check`. The suffix
+ * distinguishes the check from the service's front (Rollcall's proxy), which reports under the plain name.
+ */
 export function checkNameOf(service: string): string {
   return `${service.slice(0, MAX_NAME_CHARACTERS - SUFFIX.length)}${SUFFIX}`;
 }
 
-/** Returns what stands for the path of a token file in the pause marker of a check. A check with files follows their pause. */
+/**
+ * Returns the keys under which `rollcall service pause` records a pause of this check, in place of a token file's path.
+ * A check with token files has no key of its own, because it is paused whenever one of those files is.
+ */
 export function pauseKeysOf({ name, tokenFiles }: Pick<CheckConfig, 'name' | 'tokenFiles'>): string[] {
   return tokenFiles.length === 0 ? [`check:${name}`] : [];
 }

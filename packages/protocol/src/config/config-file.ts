@@ -1,6 +1,7 @@
 /**
- * Configuration files: one YAML file per program, with a table of its keys. Errors name the file, the line and the accepted form,
- * and are all reported at once.
+ * Reads a program's configuration from its YAML file, environment variables and flags. Each program, such as the hub or
+ * the agent, describes its keys in a `ConfigTable`, from which the names of the variables and flags are derived. All
+ * errors are reported together, each with the file, the line and the accepted form.
  */
 
 import { RollcallError } from '@rollcall/core/errors';
@@ -14,15 +15,15 @@ import { type ConfigSource, parseDocuments } from './plain-yaml.ts';
 export { parseYamlData } from './plain-yaml.ts';
 
 export interface ConfigKey<Value = unknown> {
-  /** `heartbeat`, or dotted for a nested key: `first_use.min_age`. */
+  /** The key in the file, such as `heartbeat`. A nested key is written with a dot, as in `first_use.min_age`. */
   readonly key: string;
   readonly kind: FlagKind<Value> | ConfigList<unknown>;
   /** The flag name without leading dashes, if it differs from the key. */
   readonly flag?: string;
-  /** Whether SIGHUP applies a new value. */
+  /** Whether a reload (SIGHUP) applies a new value. Otherwise the program must be restarted. */
   readonly isLive: boolean;
   readonly about: string;
-  /** A value for the example file; empty for a list, whose items have their own. */
+  /** A value for the example file. It is empty for a list of mappings, whose keys have their own examples. */
   readonly example: string;
 }
 
@@ -41,8 +42,9 @@ export type ConfigOf<Table extends ConfigTable> = {
 export type Given = Readonly<Record<string, string | undefined>>;
 
 /**
- * Flags override variables, and variables override the file. Throws `config_invalid` with every problem, each
- * `file:line: key: what is accepted`.
+ * Returns the values that are set, without applying defaults. Flags override environment variables, and variables
+ * override the file. Throws `config_invalid` with every problem, as `FILE:LINE: KEY: TEXT` for the file, or with the
+ * name of the variable or flag.
  */
 export function readConfig<Table extends ConfigTable>(
   table: Table,
@@ -53,7 +55,7 @@ export function readConfig<Table extends ConfigTable>(
   const problems: string[] = [];
   const values = new Map<string, unknown>(source === undefined ? [] : readFile(table, source, problems));
   for (const [name, row] of Object.entries(table)) {
-    // A list can only be set in a file.
+    // A list of mappings can only be set in a file.
     if ('items' in row.kind) continue;
     const variable = environmentName(row.key);
     const flag = flagName(row);
@@ -72,21 +74,23 @@ export function readConfig<Table extends ConfigTable>(
   return Object.fromEntries(values) as ConfigOf<Table>;
 }
 
+/** Parses the text of a variable or flag. Text that consists of digits is also tried as a number. */
 function parseText<Value>(kind: ConfigKind<Value>, text: string): Value | undefined {
   return kind.parse(text) ?? (/^\d{1,15}$/.test(text) ? kind.parse(Number(text)) : undefined);
 }
 
-/** Digits mean the same with and without quotes, as in `host: 007` and `incarnation: "2"`. */
+/** Parses a YAML value. Digits mean the same with and without quotes, as in `host: 007` and `incarnation: "2"`. */
 function parseNode<Value>(kind: ConfigKind<Value>, node: Node | null): Value | undefined {
   const written = isScalar(node) ? (node.source ?? '') : '';
   return kind.parse(node?.toJSON() as unknown) ?? (/^\d+$/.test(written) ? parseText(kind, written) : undefined);
 }
 
-/** `first_use.min_age` is `--first-use-min-age`. */
+/** Returns the flag for a key, without leading dashes. For example, `first_use.min_age` gives `first-use-min-age`. */
 export function flagName({ key, flag }: Pick<ConfigKey, 'key' | 'flag'>): string {
   return flag ?? key.replaceAll(/[._]/g, '-');
 }
 
+/** Yields the table name and parsed value of each valid key in the file, and adds all errors to `problems`. */
 function* readFile(table: ConfigTable, { file, text }: ConfigSource, problems: string[]): Generator<[string, unknown]> {
   const lines = new LineCounter();
   const at = (node: { range?: readonly number[] | null | undefined } | null | undefined) =>

@@ -1,4 +1,7 @@
-/** Types of configuration values, each with a parser and an error message. */
+/**
+ * The common types ("kinds") of values in the configuration of the hub and the agent. Each kind has a `parse` function,
+ * which returns `undefined` for an invalid value, and the error message `accepts` for that case.
+ */
 import { isHostId, withoutRootDot } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
 import { parseDuration } from '@rollcall/core/time';
@@ -20,13 +23,14 @@ export interface FlagKind<Value> extends ConfigKind<Value> {
   readonly words?: readonly string[];
 }
 
-/** Parses a duration with a unit into milliseconds. */
+/** A duration with a unit, parsed into milliseconds. Zero is allowed. */
 export const durationOrZero: FlagKind<number> = {
   parse: (value) => (typeof value === 'string' ? orUndefined(() => parseDuration(value)) : undefined),
   accepts: 'must be a duration with a unit: 500ms, 10s, 5m, 24h, 7d',
   placeholder: 'duration',
 };
 
+/** A duration with a unit, parsed into milliseconds. Zero is invalid. */
 export const duration: FlagKind<number> = {
   ...durationOrZero,
   parse: (value) => durationOrZero.parse(value) || undefined,
@@ -40,7 +44,10 @@ export const path: FlagKind<string> = {
 
 export const directory: FlagKind<string> = { ...path, placeholder: 'dir' };
 
-/** Colons as in PATH, and commas or spaces between paths. A comma or a space inside a name separates nothing. */
+/**
+ * Matches what separates paths in a string: a colon as in PATH, a line break, or a comma, semicolon or space between
+ * two paths. A comma or space inside a file name is not a separator.
+ */
 const BETWEEN_PATHS = /[:\n]|[,;](?=[\s/]|$)|\s(?=\/)/;
 
 export const paths: FlagKind<readonly string[]> = {
@@ -96,6 +103,7 @@ export const positive: FlagKind<number> = {
   placeholder: 'n',
 };
 
+/** Returns a kind that accepts exactly these words. */
 export function oneOf<Word extends string>(...words: readonly Word[]): FlagKind<Word> {
   return {
     parse: (value) => words.find((word) => word === value),
@@ -111,13 +119,13 @@ export type LogLevel = (typeof logLevels)[number];
 const ADDRESS = /^(?:\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9.-]{1,253}):[0-9]{1,5}$/;
 const HUB = /^https:\/\/(?:\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9.-]{1,253})(?::[0-9]{1,5})?\/?$/;
 
-/** The URL appears in errors and process listings, so it must not contain a password. */
+/** Returns whether `text` is a PostgreSQL URL without a password. The URL appears in errors and process listings. */
 function isDatabaseUrl(text: string): boolean {
   const parameters = [...new URLSearchParams(text.split('?')[1]).keys()];
   return DATABASE.test(text) && !parameters.some((name) => /password/i.test(name));
 }
 
-/** A colon before the only `@` would begin a password. */
+/** Allows at most one `@`, and no colon before it, because that colon would start a password. */
 const DATABASE = /^postgres(?:ql)?:\/\/(?:[^\s:@/?#]+@)?[^\s@]*$/;
 
 function orUndefined<Value>(parse: () => Value): Value | undefined {
@@ -128,9 +136,10 @@ function orUndefined<Value>(parse: () => Value): Value | undefined {
   }
 }
 
-/** chown treats 2^32 - 1 as "unchanged". */
+/** The highest valid user or group id. chown treats 2^32 - 1 as "unchanged". */
 const HIGHEST_ID = 4_294_967_294;
 
+/** A Unix user or group, given by name or numeric id. The result is always a string. */
 export const accountKind: ConfigKind<string> = {
   parse: (value) => {
     const text = typeof value === 'number' ? String(value) : value;

@@ -1,13 +1,17 @@
-/** Lists of mappings in a configuration file. A table describes the keys of an item. */
+/**
+ * Reads a list of mappings in a configuration file, such as the agent's `token_files`. An `ItemTable` describes the
+ * keys of one item. This file also has the helpers for blank values and unknown keys that other YAML readers share.
+ */
 
 import type { ConfigKind, ItemKey, ItemOf, ItemTable } from '@rollcall/platforms/internal/settings';
 import { isCollection, isMap, isScalar, isSeq, type Node } from 'yaml';
 
 export type { ItemKey, ItemOf, ItemTable };
 
+/** A problem with one key of the item at `index`. */
 export interface ItemProblem {
   readonly index: number;
-  /** The row's name in the table. */
+  /** The name of the key's row in the table, which can differ from the key in the file. */
   readonly name: string;
   readonly problem: string;
 }
@@ -17,10 +21,15 @@ export type Report = (node: Node | null | undefined, key: string, problem: strin
 
 export interface ConfigList<Item> {
   readonly items: ItemTable;
-  /** Returns `undefined` if it reported a problem. */
+  /** Returns the items of the list at `node`, or `undefined` if it reported any problem. */
   readonly readItems: (node: Node | null, key: string, report: Report) => readonly Item[] | undefined;
 }
 
+/**
+ * Returns the reader for a list whose items have the keys in `items`. It validates in stages, and stops after the first
+ * stage with a problem: the individual keys, then `problemsOf` for each item, and then `problemsOfAll` for the items
+ * that `build` has produced.
+ */
 export function listOf<const Table extends ItemTable, Item>(
   items: Table,
   shape: {
@@ -94,31 +103,40 @@ function readItem(table: ItemTable, node: Node | null, key: string, report: Repo
   return { values: Object.fromEntries(values), nodes };
 }
 
-/** Nothing, `~` or `null`. */
+/** Returns whether a YAML value is empty, `~` or `null`. */
 export function isBlank(node: Node | null): boolean {
   return node === null || (isScalar(node) && node.value === null);
 }
 
-/** Whether this is a list or mapping whose entries were all removed or commented out, which reads like an absent key. */
+/**
+ * Returns whether the value is a list or mapping whose entries were all removed or commented out. Such a value is
+ * treated like an absent key.
+ */
 export function isLeftOut(kind: ConfigKind<unknown> | ConfigList<unknown>, node: Node | null): boolean {
   if ('items' in kind) return isBlank(node);
   if (kind.isAbsentIfEmpty) return isBlank(node) || (isCollection(node) && node.items.length === 0);
   return isBlank(node) && kind.parse([]) !== undefined;
 }
 
-/** `probe_url2`, `Probe-url`, `probeUrl` or `probeURL`, and `PROBE_URL`. */
+/** The spellings that look like a key: `probe_url2` or `Probe-url`, `probeUrl` or `probeURL`, and `PROBE_URL`. */
 const KEY_STYLES = [
   /^[A-Z]?[a-z_.]+(?:[ -][a-z]+){0,2}\d?$/,
   /^[a-z_.]{3,}(?:[A-Z][a-z]{2,}){0,3}(?:URL|ID)?$/,
   /^[A-Z]{2,12}(?:_[A-Z]{2,12}){0,3}$/,
 ];
 
-/** An unknown key may be a misplaced secret, so it is truncated unless it looks like a key. */
+/**
+ * Returns an unknown key as an error may show it. It could be a misplaced secret, so it is cut to four characters
+ * unless it looks like a key.
+ */
 export function shownKey(key: string): string {
   return key.length <= 40 && KEY_STYLES.some((style) => style.test(key)) ? key : `${key.slice(0, 4)}…`;
 }
 
-/** The error message for an unknown key, with a suggestion if one is close. */
+/**
+ * Returns the error message for an unknown key. It suggests a known key that differs only in case or separators, and
+ * otherwise lists all valid keys.
+ */
 export function unknownKey(key: string, known: readonly string[]): string {
   const near = known.find(
     (candidate) => candidate.replaceAll(/[._]/g, '') === key.replaceAll(/[._-]/g, '').toLowerCase(),

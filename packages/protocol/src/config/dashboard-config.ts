@@ -1,4 +1,7 @@
-/** The hub's keys for the dashboard and for OpenID Connect. */
+/**
+ * Defines the keys in the hub's configuration for its web dashboard, and for signing in to it with OpenID Connect.
+ * `hub-config.ts` includes this table in its own, and calls `findDashboardProblems` to validate their combination.
+ */
 import { isLoopbackName } from '@rollcall/core/sign-in';
 import { type OperatorRole, operatorRoles } from '../access/operators.ts';
 import type { ConfigOf } from './config-file.ts';
@@ -31,7 +34,10 @@ const text: FlagKind<string> = {
   placeholder: 'text',
 };
 
-/** A list in the file. In a flag or a variable, commas separate the items. With `/0`, any client could choose its address. */
+/**
+ * The trusted proxies: a list in the file, or comma-separated in a flag or variable. `/0` is rejected, because any
+ * client could then forge its address.
+ */
 const proxies: FlagKind<readonly string[]> = {
   parse: (value) => {
     const all = networks.parse(typeof value === 'string' ? value.split(/, */) : value);
@@ -43,7 +49,10 @@ const proxies: FlagKind<readonly string[]> = {
 
 type RoleGrant = readonly [value: string, role: OperatorRole];
 
-/** A list in the file. In a flag or a variable, commas separate the items. A value may contain `=`, as LDAP names do. */
+/**
+ * `VALUE=ROLE` pairs: a list in the file, or comma-separated in a flag or variable. VALUE may itself contain `=`, as
+ * LDAP names do.
+ */
 const roleGrants: FlagKind<readonly RoleGrant[]> = {
   parse: (value) => {
     const all: unknown = typeof value === 'string' ? value.split(/, */) : value;
@@ -149,7 +158,7 @@ export const dashboardConfigTable = {
 
 export type DashboardConfig = ConfigOf<typeof dashboardConfigTable>;
 
-/** Each key, and the keys that must be set with it. */
+/** For each key, the other keys that must be set with it. */
 const needs: Readonly<Partial<Record<keyof DashboardConfig, readonly (keyof DashboardConfig)[]>>> = {
   dashboardUrl: ['dashboard'],
   dashboardCertFile: ['dashboardKeyFile', 'dashboardUrl'],
@@ -159,6 +168,10 @@ const needs: Readonly<Partial<Record<keyof DashboardConfig, readonly (keyof Dash
   oidcRoles: ['oidcIssuer'],
 };
 
+/**
+ * Returns a message for each key that lacks another key that it requires, and one if the dashboard listens on an
+ * address other than loopback without `dashboard_url`.
+ */
 export function findDashboardProblems(config: DashboardConfig): readonly string[] {
   const names = Object.keys(dashboardConfigTable) as (keyof DashboardConfig)[];
   const missing = names
@@ -175,7 +188,7 @@ export function findDashboardProblems(config: DashboardConfig): readonly string[
     : missing;
 }
 
-/** Refuses credentials, a query and a fragment. */
+/** Parses a URL. Returns `undefined` if it is invalid, or contains credentials, a query or a fragment. */
 function parseUrl(value: unknown): URL | undefined {
   return (typeof value === 'string' && /^[^@?#\s]{1,300}$/.test(value) && URL.parse(value)) || undefined;
 }

@@ -1,4 +1,8 @@
-/** The configuration of a hub. */
+/**
+ * Defines the hub's configuration: a table with every key, its type and its description, and the function that reads
+ * and validates it. Values come from a YAML file, environment variables and flags. `isLive` marks the keys that a
+ * reload applies without a restart.
+ */
 
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
@@ -204,7 +208,10 @@ export const hubConfigTable = {
 
 export type HubConfig = ConfigOf<typeof hubConfigTable>;
 
-/** Throws `config_invalid` for invalid or conflicting values. */
+/**
+ * Returns the values that are set, without applying defaults. Flags override environment variables, which override the
+ * file `source`. Throws `config_invalid` for invalid or conflicting values.
+ */
 export function readHubConfig(source: ConfigSource | undefined, environment: Given, flags: Given = {}): HubConfig {
   const config = readConfig(hubConfigTable, source, environment, flags);
   assertHubConfig(config);

@@ -1,16 +1,21 @@
-/** Parses the YAML of configuration files and fleet files. */
+/**
+ * Parses YAML with error messages that are safe to show: they give a line number, but never quote the text, which may
+ * contain a secret. `parseDocuments` reads Rollcall's own configuration files and fleet files (which declare the hub's
+ * setup), and `parseYamlData` reads the files of other tools.
+ */
 
 import { limits } from '@rollcall/core/limits';
 import { UNDECODED } from '@rollcall/core/text';
 import { isMap, isNode, isScalar, type LineCounter, type Node, parseAllDocuments, parseDocument, visit } from 'yaml';
 import { createAliasResolver } from './yaml-aliases.ts';
 
-/** A key at the top that only holds anchors, as in Docker Compose. */
+/** Matches a top-level key that only serves to define anchors, as in Docker Compose. */
 const EXTENSION_KEY = /^x-/;
 
 /**
- * Returns the content of each document that has any, with aliases and merge keys resolved, and without extension keys.
- * If the text is invalid, or has tags or NUL bytes, it adds to `problems` and returns no document.
+ * Returns the root node of each document that is not empty, with aliases and merge keys resolved, and without top-level
+ * `x-` keys. If the text is too large or invalid, or contains tags, duplicate keys or NUL bytes, it adds messages to
+ * `problems` and returns no documents.
  */
 export function parseDocuments({ file, text }: ConfigSource, lines: LineCounter, problems: string[]): Node[] {
   const before = problems.length;
@@ -50,7 +55,7 @@ function parseValid(text: string, lineCounter: LineCounter, report: Report): Nod
   const errors = 'empty' in documents ? documents.errors : documents.flatMap((document) => document.errors);
   if (errors.length === 0) return [...documents].flatMap(({ contents }) => contents ?? []);
   const tab = text.search(/^ *\t[ \t]*[^\s#]/m);
-  // After a tab, the parser misreads the indentation of correct lines too.
+  // Report only the tab, because after one the parser also misreads the indentation of correct lines.
   if (tab >= 0) report(tab, faultOf('TAB_AS_INDENT'));
   else for (const { pos, code } of errors) report(pos[0], faultOf(code));
   if (text.includes('\u00a0'))
@@ -68,7 +73,10 @@ function checkNodes(top: Node, report: Report): void {
   });
 }
 
-/** Reads the YAML of another tool. Every scalar but null stays text, so that the host `007` keeps its name. */
+/**
+ * Parses a single YAML document of another tool. Returns its value, or the line and description of the first problem.
+ * Every scalar except null stays a string, so that a host called `007` keeps its name.
+ */
 export function parseYamlData(
   text: string,
 ): { readonly value: unknown } | { readonly line: number; readonly problem: string } {
@@ -88,7 +96,7 @@ export function parseYamlData(
   }
 }
 
-/** The offsets of repeated keys. The parser's own check compares every key with every other. */
+/** Returns the offsets of repeated keys in a mapping. The parser's own check would take quadratic time. */
 function duplicateKeys(node: Node): number[] {
   const seen = new Set<unknown>();
   return (isMap(node) ? node.items : []).flatMap(({ key }) => {
@@ -99,7 +107,7 @@ function duplicateKeys(node: Node): number[] {
   });
 }
 
-/** Replaces the parser's own messages, which may quote a secret from the file. */
+/** Messages by error code. They replace the parser's own messages, which may quote a secret from the file. */
 const faults: Readonly<Record<string, string>> = {
   TAB_AS_INDENT: 'indent with spaces, not tabs',
   MULTIPLE_DOCS: 'more than one document',

@@ -1,4 +1,8 @@
-/** Token file settings that reload or restart a program after the token changes. */
+/**
+ * Defines the settings of a token file that say how its program picks up a new token. A token file is a directory or
+ * store to which the agent writes a secret. After a change, the agent can send a signal, reload or restart a systemd
+ * unit, run a command, or update HAProxy through its socket. An entry may specify only one of these.
+ */
 
 import { BUDGET_PATTERN } from '@rollcall/core/internal/run';
 import { isUserUnit } from '@rollcall/core/internal/units';
@@ -6,6 +10,7 @@ import { limits } from '@rollcall/core/limits';
 import { command } from '@rollcall/platforms/internal/settings';
 import { absolutePath, type ConfigKind, duration, type FlagKind, oneOf, socketPath } from './config-kinds.ts';
 
+/** What the agent does after a token file has changed. If `restart` is set, the action is a restart, not a reload. */
 export type TokenFileReload = { readonly restart?: Restart } & (
   | { readonly by: 'signal'; readonly pidFile: string; readonly signal: ReloadSignal }
   | { readonly by: 'unit'; readonly unit: string; readonly timeoutMs: number }
@@ -13,13 +18,13 @@ export type TokenFileReload = { readonly restart?: Restart } & (
   | { readonly by: 'haproxy'; readonly socket: string; readonly timeoutMs: number }
 );
 
-/** The program reads the token only when it starts, so the agent restarts it. */
+/** The options for a program that reads the token only when it starts, so that the agent must restart it. */
 export interface Restart {
-  /** Runs before the restart, for example to take the host out of a load balancer. */
+  /** A command that runs before the restart, for example to take the host out of a load balancer. */
   readonly drain?: readonly string[];
-  /** By default, the timeout of the restart. */
+  /** The timeout for `drain`. If absent, the timeout of the restart applies. */
   readonly drainTimeoutMs?: number;
-  /** How many instances of the service may be unavailable: a number, or a share such as `25%`. */
+  /** How many instances of the service may be unavailable at the same time: a number, or a percentage such as `25%`. */
   readonly budget?: string;
 }
 
@@ -42,7 +47,7 @@ const budget: ConfigKind<string> = {
 
 export { command };
 
-/** A list in the file. In a flag or a variable, spaces separate the arguments. */
+/** A command with its arguments: a list in the file, or separated by spaces in a flag or variable. */
 export const commandLine: FlagKind<readonly string[]> = {
   ...command,
   parse: (value) => command.parse(typeof value === 'string' ? value.trim().split(/ +/) : value),
@@ -59,7 +64,7 @@ function timeoutUpTo(maxMs: number): ConfigKind<number> {
   };
 }
 
-/** By default, systemd allows a unit 90 seconds to stop and 90 to start. */
+/** The default timeout for a restart. It exceeds systemd's defaults of 90 seconds to stop and 90 seconds to start. */
 const RESTART_TIMEOUT_MS = 300_000;
 const DRAIN_TIMEOUT_MS = 600_000;
 const LONGEST_RESTART_STEP_MS = 3_600_000;
@@ -163,6 +168,7 @@ const reloadKeys = [
   'restartCommand',
 ] as const;
 
+/** Returns the conflicts among a token file's reload and restart settings, such as two methods at once. */
 export function problemsOfReload(
   item: Readonly<Partial<Record<ReloadRow | 'probeUrl' | 'probeCommand' | 'sendOnly', unknown>>>,
 ): readonly { readonly name: ReloadRow; readonly problem: string }[] {
@@ -196,7 +202,8 @@ export function problemsOfReload(
           } as const,
         ]
       : []),
-    // Nothing else would show that the program is back. For a unit, systemd does.
+    // Without a probe, nothing would show that the program is running again after the command. For a unit, systemd
+    // does.
     ...(item.restartCommand !== undefined &&
     (item.probeUrl ?? item.probeCommand) === undefined &&
     item.sendOnly !== true
@@ -217,6 +224,7 @@ export function problemsOfReload(
   ];
 }
 
+/** Returns the action that these validated settings specify, with defaults applied, or `undefined` if there is none. */
 export function reloadOf(given: {
   readonly reloadPidFile?: string;
   readonly reloadSignal?: ReloadSignal;

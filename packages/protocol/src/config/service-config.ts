@@ -1,4 +1,9 @@
-/** Token file settings that declare a service: a program that verifies the shared token in incoming requests. */
+/**
+ * Defines the settings of a token file that declare a service: a program that verifies the shared token in incoming
+ * requests. A token file is a directory or store to which the agent writes a secret for a program. These settings tell
+ * the agent how to send probes, which are test requests that show which versions of the token the service accepts, and
+ * how to learn who calls the service.
+ */
 import { isIP } from 'node:net';
 import { isHostId } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
@@ -8,37 +13,40 @@ import { command } from './reload-config.ts';
 
 /** How the agent finds out which tokens a service accepts, and who calls it. */
 export interface ServiceConfig {
-  /** Where probes go. With `probeCommand`, this is `exec:PROGRAM`, without arguments because they may be secret. */
+  /**
+   * The URL for probes. With `probeCommand`, it is `exec:PROGRAM`, without the arguments because they may be secret.
+   */
   readonly probeUrl: string;
   readonly probeCommand?: readonly string[];
-  /** The Kubernetes Service whose pods get the probes. */
+  /** The Kubernetes Service whose pods receive the probes. */
   readonly probeEndpoints?: string;
-  /** A team chose that Service, so probes go only to the addresses of pods in its namespace. */
+  /** Set if an application team chose that Service. Probes then go only to the addresses of pods in its namespace. */
   readonly isConfined?: true;
   readonly probeMethod?: string;
-  /** The HTTP or exit statuses that mean each verdict, instead of the usual ones. */
+  /** The HTTP or exit statuses that mean that the token was accepted, instead of the default ones. */
   readonly probeAccepted?: readonly number[];
+  /** The HTTP or exit statuses that mean that the token was rejected, instead of the default ones. */
   readonly probeRejected?: readonly number[];
   /** Name or id of the user that listens at a plain HTTP `probeUrl`. */
   readonly probeUser?: string;
-  /** The token file with the certificate that the service presents. */
+  /** The path of the token file that contains the certificate that the service presents. */
   readonly probeIdentityPath?: string;
-  /** Request header with the token. In `Authorization` the token follows `Bearer`. */
+  /** The request header that carries the token. In `Authorization`, the token follows `Bearer`. */
   readonly header: string;
-  /** The token is the Basic password of this user. `header` is then `Authorization`. */
+  /** If set, the token is this user's password in Basic authentication, and `header` is `Authorization`. */
   readonly basicUser?: string;
-  /** The token is in this query parameter, and not in `header`. */
+  /** If set, the token is in this query parameter instead of `header`. */
   readonly queryParameter?: string;
   readonly accessLog?: string;
   readonly proxyDirectory?: string;
   readonly innerTokenFile?: string;
   /** Addresses and networks whose `X-Forwarded-For` is trusted. */
   readonly trustedProxies: readonly string[];
-  /** Hosts that pass the check call with their host token alone. `*` is every host. */
+  /** The hosts whose own host token the agent accepts when the service asks it to verify a token. `*` is every host. */
   readonly allowedHosts?: readonly string[];
-  /** Unix socket of the agent for this service. */
+  /** The Unix socket on which the service reports its callers, or asks the agent to verify a token. */
   readonly socket: string;
-  /** Loopback address with the same routes as the socket. */
+  /** A loopback address on which the service can also ask the agent to verify a token. */
   readonly listen?: string;
 }
 
@@ -236,6 +244,7 @@ interface ServiceProblem {
 
 const serviceRows = Object.keys(serviceTable) as readonly ServiceRow[];
 
+/** Returns the conflicts among a token file's service settings. All of them require `probe_url` or `probe_command`. */
 export function problemsOfService(item: Partial<ServiceConfig>): readonly ServiceProblem[] {
   const { probeUrl, probeCommand, queryParameter } = item;
   const refuse = (names: readonly ServiceRow[], problem: string): ServiceProblem[] =>
@@ -271,6 +280,10 @@ function problemsOfStatuses(item: Partial<ServiceConfig>): readonly ServiceProbl
     .map((name) => ({ name, problem: `must list ${kind} statuses, from ${min} to ${max}` }));
 }
 
+/**
+ * Returns the service that the token file `name` declares, with defaults applied, or `undefined` if it has neither a
+ * probe URL nor a probe command.
+ */
 export function serviceOf(name: string, item: Partial<ServiceConfig>): ServiceConfig | undefined {
   const probeUrl = item.probeUrl ?? (item.probeCommand && `exec:${item.probeCommand[0]}`);
   if (probeUrl === undefined) return undefined;
@@ -283,7 +296,10 @@ export function serviceOf(name: string, item: Partial<ServiceConfig>): ServiceCo
   };
 }
 
-/** The agent prints this URL in its status, so it must not contain a password. */
+/**
+ * Returns whether `text` is an HTTP or HTTPS URL without a fragment or credentials. The agent prints this URL in its
+ * status, so it must not contain a password.
+ */
 function isProbeUrl(text: string): boolean {
   if (text.length > limits.probeUrlCharacters || !URL.canParse(text) || text.includes('#')) return false;
   const { protocol, username, password } = new URL(text);

@@ -1,4 +1,8 @@
-/** Settings of a token file that the agent keeps in a store instead of a directory. */
+/**
+ * Defines the settings of a token file that the agent writes to a store, such as a secret manager or a Kubernetes
+ * Secret, instead of a directory. A token directory contains the secret in several files, such as `send` (the token to
+ * send) and `env`. The setting `content` selects which of those files go into the store, and under which keys.
+ */
 
 import {
   type ConfigKind,
@@ -21,17 +25,23 @@ import { trueOrFalse } from './config-kinds.ts';
 export { parseStoreAddress, STORE_FORMS, type StoreAddress, type StoreCommands };
 
 export type StoreConfig = (StoreAddress | StoreCommands) & {
-  /** Files of a token directory, by their key in the store. The empty key is the whole value. Absent: all files. */
+  /**
+   * For each key in the store, the file of a token directory that it receives. The empty key is the store's whole
+   * value. If absent, the store receives all files.
+   */
   readonly content?: Readonly<Record<string, string>>;
-  /** For an adopted Secret, by key: what stands between its tokens, and after the last one. */
+  /** For an adopted Kubernetes Secret, by key: the text between the tokens in a list, and after the last token. */
   readonly spelling?: Readonly<Record<string, { readonly separator: string; readonly ending: string }>>;
-  /** No one has said that its readers only send the token, and one of them serves requests. */
+  /**
+   * Set if the store's readers may verify the token: one of them serves requests, and nobody has declared that they
+   * only send it.
+   */
   readonly mayVerify?: true;
-  /** The agent leaves the store's earlier versions as they are. */
+  /** Set if the agent must not disable or destroy the store's earlier versions. */
   readonly keepsVersions?: true;
 };
 
-/** Whether the `path` of a token file names a store. */
+/** Returns whether the `path` of a token file is the URI of a store, rather than a path in the file system. */
 export function isStoreUri(path: string): boolean {
   return !path.startsWith('/');
 }
@@ -90,13 +100,14 @@ export const storeTable = {
 } as const;
 
 const directoryOnly = ['path', 'mode', 'reloadHaproxySocket'] as const;
-/** A secret manager gets only the shared token to send. */
+/** The settings that need a store with `servesVerifiers`. Other stores receive only the shared token to send. */
 const forVerifiers = ['identity', 'purpose', 'probeUrl', 'probeCommand'] as const;
 
 type StoreItem = ItemOf<typeof storeTable> & {
   readonly [Name in (typeof directoryOnly | typeof forVerifiers)[number]]?: unknown;
 } & { readonly name: string; readonly template?: string };
 
+/** Returns the settings of a token file that do not fit its store, or that require a store when it has none. */
 export function problemsOfStore(item: StoreItem): SettingProblem<keyof StoreItem>[] {
   const refuse = (refused: readonly (keyof StoreItem)[], problem: string) =>
     refused.filter((name) => item[name] !== undefined).map((name) => ({ name, problem }));
@@ -115,6 +126,11 @@ export function problemsOfStore(item: StoreItem): SettingProblem<keyof StoreItem
   ] as SettingProblem<keyof StoreItem>[];
 }
 
+/**
+ * Returns the fields of a `TokenFileConfig` for its store, with the store's URI as `path`, or `undefined` if the item
+ * has no store. A store that cannot serve verifiers is marked `sendOnly`, and by default receives the rendered template
+ * if there is one, and otherwise the file `send`.
+ */
 export function storeOf(item: StoreItem): { path: string; store: StoreConfig; sendOnly?: true } | undefined {
   const { name, store: given, content, template } = item;
   if (given === undefined) return undefined;

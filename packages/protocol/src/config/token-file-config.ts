@@ -1,4 +1,12 @@
-/** Token file configuration: which secret a file holds, and how to reload the program that reads it. */
+/**
+ * Defines the `token_files` list in the agent's configuration. A token file is a destination to which the agent writes
+ * the current version of one secret for a program. There are three forms:
+ * - A directory (`path`), which contains the secret in several formats.
+ * - A store (`store`), such as a secret manager or a Kubernetes Secret.
+ * - A managed file (`in_place`): one of the operator's own files, in which the agent replaces only the secret.
+ *
+ * An entry can also specify how to reload the program (`reload-config.ts`) and how to test it (`service-config.ts`).
+ */
 
 import { type Approval, parseSecondary, SECONDARY_FORMS, type Secondary } from '@rollcall/core/internal/managed-files';
 import { isServiceIdentity } from '@rollcall/core/keys';
@@ -15,48 +23,57 @@ export { isStoreUri, parseStoreAddress, STORE_FORMS, type StoreAddress, type Sto
 
 export interface TokenFileConfig extends JwtConfig {
   readonly name: string;
-  /** Becomes a symbolic link to a sibling directory. With `store`, its URI. */
+  /**
+   * The path that programs read, which the agent makes a symbolic link to a sibling directory. For a store, its URI.
+   */
   readonly path: string;
-  /** `path` is a managed file instead: it belongs to a program, and the agent replaces only the secret in it. */
+  /** Set if `path` is a managed file: it belongs to a program, and the agent replaces only the secret in it. */
   readonly inPlace?: true;
-  /** Where that file may change. Without it, the agent infers the places. */
+  /** The locations in the managed file where the agent may write. If absent, the agent infers them. */
   readonly approval?: Approval;
-  /** Where the program of that file reads the second token that it accepts. */
+  /** The file, variable or list from which the managed file's program reads a second token that it accepts. */
   readonly secondary?: Secondary;
   readonly store?: StoreConfig;
-  /** Restarted when their Kubernetes Secret changes. */
+  /** The Kubernetes workloads that the agent restarts when the Secret changes. */
   readonly workloads?: readonly string[];
-  /** A shared token, `master` for a key that is derived for this host, or an identity (see `isIdentity`). */
+  /**
+   * The name of a shared token, `master` for a key that is derived for this host, or an identity (see `isIdentity`).
+   */
   readonly secret: string;
   /** Which key to derive if `secret` is `master`. */
   readonly purpose?: string;
-  /** Instead of `purpose`: write the public sign-on keys, for tokens that these operators request. */
+  /** Instead of `purpose`: write the public keys that verify the sign-on tokens that these operators request. */
   readonly signOnFrom?: readonly string[];
   /** The mode of each file: 0o400, 0o440, 0o600 or 0o640. */
   readonly mode: number;
-  /** A name or a decimal id. The default is the user that the agent runs as. */
+  /** The user that owns the files, as a name or a decimal id. The default is the user that the agent runs as. */
   readonly owner?: string;
   readonly group?: string;
   readonly reload?: TokenFileReload;
   /** Name of the variable in the file `env`. */
   readonly variable: string;
-  /** The agent renders this file into the directory, without the `.tmpl` suffix. */
+  /** The path of a template that the agent renders into the directory, under its name without the `.tmpl` suffix. */
   readonly template?: string;
   /** Set if the program that reads the file verifies the token in incoming requests. */
   readonly service?: ServiceConfig;
   readonly certificateProbe?: CertificateProbe;
-  /** The program checks no tokens, so the directory has only the token to send. */
+  /** Set if the program verifies no tokens, so that the directory contains only the token to send. */
   readonly sendOnly?: true;
-  /** `rollcall run` starts the programs. With `proxy`, it also checks the tokens of their callers. */
+  /** Set if `rollcall run` starts the programs. With `proxy`, it also checks the tokens of their callers. */
   readonly run?: 'environment' | 'proxy';
 }
 
-/** The host's own server certificate. */
+/** The built-in identity for the host's own server certificate. */
 export const LISTENER_IDENTITY = '/listener';
-/** The client certificate of the host's programs. The hub does not accept it. */
+/**
+ * The built-in identity for the client certificate of the host's programs. The hub does not accept this certificate.
+ */
 export const CALLER_IDENTITY = '/caller';
 
-/** Whether the `secret` of a token file is a certificate with its key. Names of tokens cannot contain a slash. */
+/**
+ * Returns whether the `secret` of a token file is an identity, that is, a certificate with its key. Identities start
+ * with a slash, which the name of a shared token cannot contain.
+ */
 export function isIdentity(secret: string): boolean {
   return secret.startsWith('/');
 }
@@ -86,7 +103,7 @@ const tokenFilePath: ConfigKind<string> = {
   accepts: `must be an absolute path without . or .. or a trailing slash; the file name may have at most ${limits.tokenFileNameBytes} bytes`,
 };
 
-/** YAML parses 0640 as decimal 640, so both spellings are read as octal. */
+/** A file mode. YAML parses 0640 as the decimal number 640, so `640` and `0640` are both read as octal. */
 const mode: ConfigKind<number> = {
   parse: (value) =>
     typeof value === 'string' || typeof value === 'number' ? modes.get(String(value).replace(/^0/, '')) : undefined,
@@ -229,7 +246,10 @@ const itemTable = {
   ...jwtTable,
 } as const;
 
-/** The hub grants restarts only for tokens, and the HAProxy socket updates a map of tokens. */
+/**
+ * The settings that cannot be combined with `identity`. Among the reasons: the hub grants restart slots only for
+ * tokens, and the HAProxy socket updates a map of tokens.
+ */
 const tokenOnly = [
   'secret',
   'purpose',
@@ -241,22 +261,26 @@ const tokenOnly = [
   'sendOnly',
 ] as const;
 
-/** Only a program that checks tokens has a use for these. */
+/** The settings that only apply to a program that verifies tokens, and so conflict with `send_only`. */
 const verifierOnly = ['probeUrl', 'probeCommand', 'reloadHaproxySocket'] as const;
 
-/** `rollcall run` restarts its programs, and takes the other settings as flags. */
+/** The settings allowed with `run`. `rollcall run` restarts its programs itself, and takes the rest as flags. */
 const withRun: ReadonlySet<string> = new Set(['name', 'path', 'secret', 'mode', 'owner', 'group', 'run', 'socket']);
 
-/** A managed file keeps its format and permissions. */
+/** The settings allowed with `in_place`. A managed file keeps its own format and permissions. */
 const withInPlace: ReadonlySet<string> = new Set(
   ['name', 'path', 'secret', 'inPlace', 'secondary', 'secondaryEmpty', ...Object.keys(reloadTable)].filter(
     (name) => name !== 'reloadHaproxySocket',
   ),
 );
 
-/** The directory has only public keys, which a program reads for each sign-on. */
+/**
+ * The settings allowed with `sign_on_from`. The directory contains only public keys, which a program reads for each
+ * sign-on, so it needs no reload.
+ */
 const withSignOn: ReadonlySet<string> = new Set(['name', 'path', 'secret', 'mode', 'owner', 'group', 'signOnFrom']);
 
+/** Parses and validates the `token_files` list, and applies the defaults. */
 export const tokenFileList: ConfigList<TokenFileConfig> = listOf(itemTable, {
   maxItems: limits.tokenFilesPerHost,
   problemsOf: (item) => {
@@ -359,6 +383,11 @@ export function secondaryFileOf({ secondary }: { readonly secondary?: Secondary 
   return secondary?.kind === 'file' ? secondary.path : undefined;
 }
 
+/**
+ * Returns the conflicts between `tokenFile`, which is at `index` in its list, and the `earlier` ones: the same name,
+ * socket or listen address, a shared secondary file, or overlapping paths. Two entries may have the same managed file
+ * if they are for different secrets.
+ */
 export function clashes(
   tokenFile: TokenFileConfig,
   index: number,
@@ -368,7 +397,7 @@ export function clashes(
   const own = tokenFile.service;
   const sameSocket = earlier.some(({ service }) => service !== undefined && service.socket === own?.socket);
   const sameListen = earlier.some(({ service }) => service?.listen !== undefined && service.listen === own?.listen);
-  const samePlace = earlier.some(({ path, store, inPlace, secret }) => {
+  const pathsOverlap = earlier.some(({ path, store, inPlace, secret }) => {
     if (inPlace && tokenFile.inPlace) return path === tokenFile.path && secret === tokenFile.secret;
     return store ? path === tokenFile.path : isWithin(path, tokenFile.path) || isWithin(tokenFile.path, path);
   });
@@ -378,7 +407,9 @@ export function clashes(
   return [
     ...(sameSecondary ? [{ index, name: 'path', problem: 'the secondary of a token file cannot be shared' }] : []),
     ...(sameName ? [{ index, name: 'name', problem: 'another token file has this name' }] : []),
-    ...(samePlace ? [{ index, name: tokenFile.store ? 'store' : 'path', problem: 'overlaps another token file' }] : []),
+    ...(pathsOverlap
+      ? [{ index, name: tokenFile.store ? 'store' : 'path', problem: 'overlaps another token file' }]
+      : []),
     ...(sameSocket ? [{ index, name: 'socket', problem: 'another token file has this socket' }] : []),
     ...(sameListen ? [{ index, name: 'listen', problem: 'another token file has this address' }] : []),
   ];

@@ -1,4 +1,8 @@
-/** The systemd units and Compose services that read managed files. The agent restarts each one after its files have changed. */
+/**
+ * Defines the `units` list in the agent's configuration, which `rollcall service connect` writes. Each entry is a
+ * systemd unit or Compose service that reads managed files: the operator's own files, in which the agent replaces only
+ * the secret. The agent restarts the unit after those files have changed.
+ */
 
 import { isComposeUnit, isUserUnit, parseComposeUnit } from '@rollcall/core/internal/units';
 import { limits } from '@rollcall/core/limits';
@@ -8,27 +12,30 @@ import { reloadTable } from './reload-config.ts';
 import { nameKind } from './token-file-config.ts';
 
 export interface UnitConfig {
-  /** With the suffix `.service`, also as `user:USER:NAME.service`, or `compose:PROJECT/SERVICE`. */
+  /** `NAME.service`, `user:USER:NAME.service` for a user unit, or `compose:PROJECT/SERVICE`. */
   readonly unit: string;
-  /** Of the service. Without it, each managed file gives its own name, as for `restart_unit`. */
+  /** The name of the service. If absent, the name of each managed file is used, as with `restart_unit`. */
   readonly name?: string;
-  /** The paths of managed files. */
+  /** The paths of the managed files that the unit reads. */
   readonly files: readonly string[];
-  /** Those of their secrets that it uses. Without this, all. */
+  /** The secrets in those files that the unit uses. If absent, it uses all of them. */
   readonly secrets?: readonly string[];
-  /** The paths in a container that may be lost. */
+  /** For a Compose service: the paths in its container whose data may be lost when the container is recreated. */
   readonly discards?: readonly string[];
   readonly maxUnavailable?: string;
   readonly startTimeoutMs?: number;
-  /** A line for the shell that waits for the unit's running jobs before a restart. */
+  /** A shell command that runs before a restart, and waits for the unit's running jobs. */
   readonly drain?: string;
   readonly drainTimeoutMs?: number;
-  /** Lines for the shell. A unit has both or neither. */
+  /**
+   * For an encryption key: a shell command that re-encrypts all data. A unit has both this and `verify`, or neither.
+   */
   readonly reencrypt?: string;
+  /** For an encryption key: a shell command that fails unless the key that it receives decrypts all data. */
   readonly verify?: string;
-  /** The unit of its front. */
+  /** The systemd unit of the service's front, the Rollcall proxy that receives the connections for its port. */
   readonly front?: string;
-  /** That front runs only around a restart. */
+  /** Whether the front runs only around a restart. */
   readonly onDemand?: boolean;
 }
 
@@ -157,6 +164,7 @@ const itemTable = {
   },
 } as const;
 
+/** Parses and validates the `units` list. */
 export const unitList: ConfigList<UnitConfig> = listOf(itemTable, {
   maxItems: limits.tokenFilesPerHost,
   problemsOf: ({ unit: name, reencrypt, verify, front }) => {
@@ -172,10 +180,12 @@ export const unitList: ConfigList<UnitConfig> = listOf(itemTable, {
   problemsOfAll: (units) => findRepeatedUnits([], units),
 });
 
+/** Returns whether the unit uses this secret from the managed file at this path. */
 export function unitReads(config: UnitConfig, { path, secret }: Readonly<Record<'path' | 'secret', string>>): boolean {
   return config.files.includes(path) && (config.secrets?.includes(secret) ?? true);
 }
 
+/** Returns a problem for each entry in `added` whose unit is already in `earlier`, or earlier in `added`. */
 export function findRepeatedUnits(earlier: readonly UnitConfig[], added: readonly UnitConfig[]): ItemProblem[] {
   return added.flatMap(({ unit }, index) =>
     [...earlier, ...added.slice(0, index)].some((one) => one.unit === unit)

@@ -80,7 +80,7 @@ names: none
   expect(problems.join()).not.toContain('hunter2');
 });
 
-it('prunes with no truncated copy of a file', () => {
+it('rejects every truncated copy of a file when pruning', () => {
   expect(problemsOf(`${valid}\r\n\n`, true)).toEqual([]);
   for (let length = 0; length < valid.length; length += 1)
     expect(problemsOf(valid.slice(0, length), true).length).toBeGreaterThan(0);
@@ -89,7 +89,7 @@ it('prunes with no truncated copy of a file', () => {
 const read = (text: string | string[]) => readFleetFile(sourcesOf(text)).file;
 const withPolicy = (lines: string) => `version: 1\nsecrets:\n  api:\n    used_by: [all]\n    policy:\n      ${lines}\n`;
 
-it('resolves anchors and merge keys, and names the line of the anchor for an error in it', () => {
+it('resolves anchors and merge keys, and reports the line of the anchor for an error in it', () => {
   const text = `version: 1
 x-monthly: &monthly { every: 30d, owner: web }
 x-night: &night { allowed_hours: [22:00-06:00], owner: ops }
@@ -172,7 +172,7 @@ it.each([
   expect(read(writeFleetFile(file))).toEqual(file);
 });
 
-it('adds up documents and files, and refuses a name that two of them declare', () => {
+it('merges documents and files, and refuses a name that two of them declare', () => {
   const first =
     'version: 1\nhosts: [a]\npools: { web: {} }\n---\nhosts: [a, b]\nsecrets: { api: { used_by: all } }\n# end';
   const second = 'version: 1\nsecrets:\n  mail: { used_by: a }\n';

@@ -1,4 +1,8 @@
-/** Reads and validates a fleet file, which may consist of several files and documents. Remembers the line of everything in it. */
+/**
+ * Reads and validates a fleet file: the YAML that declares the hub's hosts, pools, secrets and operators for `rollcall
+ * apply`. It can be split over several files and YAML documents, which are merged. The reader records the file and line
+ * of every key, so that problems can be reported with their location, even those that are found later.
+ */
 import { RollcallError } from '@rollcall/core/errors';
 import { checkFleetFile, type FileProblem, type FleetFile } from '@rollcall/core/internal/fleet-file';
 import { joinSplitRanges } from '@rollcall/core/internal/policy';
@@ -8,21 +12,25 @@ import { type ConfigSource, parseDocuments } from '../config/plain-yaml.ts';
 import { readNode, type Shape } from './read-node.ts';
 import { fleetFile } from './schema.ts';
 
-/** The first half of a YAML file is usually valid too, and pruning would remove the other half. */
+/**
+ * The last line that `--prune` requires in each YAML file. A truncated YAML file is usually still valid, and pruning
+ * would then remove everything that the missing part declares.
+ */
 export const END_LINE = '# end';
 const NO_FLEET_FILE = 'is empty or is not a fleet file; a fleet file starts with `version: 1`';
 
 export interface ReadFleetFile {
   readonly file: FleetFile;
-  /** How the reader understood what has two possible meanings. */
+  /** Messages that say how the reader interpreted ambiguous input. */
   readonly notes: readonly string[];
-  /** Each as `FILE:LINE: PATH: TEXT`, in the order of the files. */
+  /** Formats each problem as `FILE:LINE: PATH: TEXT`, sorted by file and line. */
   locate(problems: readonly FileProblem[]): string[];
 }
 
 interface ReadOptions {
+  /** Whether the file is for `--prune`, which requires `END_LINE`. */
   readonly prune?: boolean;
-  /** Adds to the file before its rules are checked. */
+  /** Adds to the merged file before the rules in `checkFleetFile` are checked. */
   readonly complete?: (file: FleetFile) => FleetFile;
 }
 
@@ -33,16 +41,19 @@ interface Place {
 
 type Located = FileProblem & { readonly place?: Place | undefined };
 
-/** What the documents so far have added. */
+/** The merged result of the documents that have been read so far. */
 interface Reading {
   readonly sections: Record<string, unknown>;
-  /** By path. The empty path is always there. */
+  /** The location of each key, by its path joined with spaces. The empty path is always present. */
   readonly places: Map<string, Place>;
   readonly malformed: Located[];
   readonly notes: Located[];
 }
 
-/** Throws `fleet_file_invalid` with every problem. */
+/**
+ * Parses, merges and validates the given files. Throws `fleet_file_invalid` with all problems found, which include a
+ * line that appears to contain a credential.
+ */
 export function readFleetFile(
   given: ConfigSource | readonly ConfigSource[],
   { prune = false, complete }: ReadOptions = {},
@@ -63,7 +74,7 @@ export function readFleetFile(
   const inLines = parse(sources).flatMap(({ source, tops, counter }) => {
     const placeOf = (node: Node): Place => ({ file: source.file, line: counter.linePos(node.range?.[0] ?? 0).line });
     for (const top of tops) readDocument(top, top === tops[0], placeOf, reading);
-    // JSON ends with its closing brace.
+    // A JSON file needs no end line, because its closing brace shows that it is complete.
     return checkLines(source, prune && !(tops.length === 1 && isMap(tops[0]) && tops[0].flow));
   });
   const written = reading.sections as unknown as FleetFile;
@@ -91,7 +102,10 @@ function parse(sources: readonly ConfigSource[]): { source: ConfigSource; tops: 
   return parsed;
 }
 
-/** Documents add up. Each pool, secret and so on stands in only one of them, so their order never matters. */
+/**
+ * Merges one document into `reading`. Each pool, secret and so on may be declared in only one document, so their order
+ * never matters. Only the first document of each file must specify `version`.
+ */
 function readDocument(top: Node, isFirstOfFile: boolean, placeOf: (node: Node) => Place, reading: Reading): void {
   const { sections, places, malformed, notes } = reading;
   const own = new Map([['', placeOf(top)]]);
@@ -104,7 +118,7 @@ function readDocument(top: Node, isFirstOfFile: boolean, placeOf: (node: Node) =
     finish(path, node, value) {
       if (path.length === 3 && path[0] === 'secrets' && typeof value === 'string') return value.trim();
       if (path.length !== 4 || path[2] !== 'policy') return value;
-      // Each field of a policy is one line.
+      // Each field of a policy is a single line, so remove the line break that a block scalar adds.
       if (typeof value === 'string') return value.replace(/\n+$/, '');
       if (!isSeq(node)) return value;
       const joined = joinSplitRanges(value as string[], (at) => isSplitByCommas(node, at));
@@ -128,18 +142,24 @@ function readDocument(top: Node, isFirstOfFile: boolean, placeOf: (node: Node) =
   for (const [path, place] of own) places.set(path, place);
 }
 
-/** The place of the path, or else of what contains it. */
+/** Returns the location of `path`, or else that of the closest parent with a known location. */
 function findPlace(path: readonly string[], places: ReadonlyMap<string, Place>): Place {
   return places.get(path.join(' ')) ?? findPlace(path.slice(0, -1), places);
 }
 
-/** In `[Mon,Tue 09:00-17:00]`, YAML sees two items. Quotes, or a line for each item, leave no doubt. */
+/**
+ * Returns whether the item at `at` could be part of a value that YAML split at a comma, as in `[Mon,Tue 09:00-17:00]`.
+ * That is not possible for a quoted item, or in a list with one line for each item.
+ */
 function isSplitByCommas({ flow, items }: YAMLSeq, at: number): boolean {
   const item = items[at];
   return flow === true && isScalar(item) && item.type === 'PLAIN';
 }
 
-/** Includes comments, because they are in git too. */
+/**
+ * Returns a problem for each line that contains a credential, and one if a required `END_LINE` is missing. Comments are
+ * checked too, because they are committed to git like the rest.
+ */
 function checkLines({ file, text: content }: ConfigSource, needsEnd: boolean): Located[] {
   const lines = content.trimEnd().split('\n');
   const problem = (line: number, text: string): Located => ({ path: [], place: { file, line }, text });

@@ -1,12 +1,13 @@
 /**
- * Reads YAML as a schema directs. A JSON validator would come too late: the host `007` must stay text, and the valid
- * parts of a file are needed for further checks.
+ * Converts the YAML nodes of a fleet file (which declares the hub's setup) into values, guided by its JSON Schema.
+ * Converting to JSON first and validating afterward would not work: a host called `007` must stay a string, and the
+ * valid parts of an invalid file are still needed for further checks.
  */
 import { isMap, isScalar, isSeq, type Node, type Pair } from 'yaml';
 import { trueOrFalse } from '../config/config-kinds.ts';
 import { isBlank, shownKey, unknownKey } from '../config/config-list.ts';
 
-/** The keywords that the schema of a fleet file uses. */
+/** The JSON Schema keywords that the schema of a fleet file uses. */
 export interface Shape {
   readonly type?: string;
   readonly title?: string;
@@ -26,17 +27,19 @@ export interface Shape {
 }
 
 export interface Reader {
-  /** Notes where a key or an item stands. */
+  /** Records the node at which a key or a list item appears. */
   mark(path: readonly string[], node: Node): void;
-  /** The text never repeats a value. */
+  /** Records a problem, and returns `undefined`. The text never quotes a value, which could be a secret. */
   report(path: string[], text: string, node?: Node): undefined;
-  /** Gets the valid value of each key, and returns the value to keep. */
+  /** Called with the valid value of each key. Returns the value to keep. */
   finish(path: string[], node: Node | null, value: unknown): unknown;
 }
 
 /**
- * Leaves out invalid fields. Returns `undefined` if the node itself is invalid. A mapping or list whose entries are all
- * commented out is empty, and a single value is a list of one.
+ * Returns the value of `node` according to `shape`, and reports each problem to `reader`. Invalid fields of a mapping
+ * are left out. Returns `undefined` if the node itself is invalid, which includes a list with an invalid item and a
+ * nested mapping without a valid required field. A mapping or list whose entries are all commented out is empty, and a
+ * single value is accepted as a list of one.
  */
 export function readNode(node: Node | null, shape: Shape, path: string[], reader: Reader): unknown {
   if (shape.type === 'object') {
@@ -80,7 +83,7 @@ function readMapping(pairs: readonly Pair<Node, Node | null>[], shape: Shape, pa
   return Object.fromEntries([...fields].filter(([, value]) => value !== undefined));
 }
 
-/** The shape of the key's value, or what is wrong with the key. */
+/** Returns the shape of the key's value, or an error message if the key is not allowed. */
 function findField(key: string, { properties = {}, propertyNames, additionalProperties }: Shape): Shape | string {
   if (propertyNames && additionalProperties)
     return fits(key, propertyNames) ? additionalProperties : `must be ${describe(propertyNames)}`;
@@ -90,9 +93,10 @@ function findField(key: string, { properties = {}, propertyNames, additionalProp
   return unknownKey(key, Object.keys(properties));
 }
 
+/** Returns the scalar's value, read from its source text, or `undefined` if it does not fit `shape`. */
 function readScalar(node: Node | null, shape: Shape): unknown {
   if (!isScalar(node) || node.value === null) return undefined;
-  // `>` and `|` end their text with a line break, which only free text can have.
+  // The block styles `>` and `|` add a final line break. Remove it, unless the field allows it as free text.
   const isFreeText = shape.type === 'string' && choicesOf(shape) === undefined && fits(node.source ?? '', shape);
   const text = (node.type?.startsWith('BLOCK') && !isFreeText ? node.source?.trimEnd() : node.source) ?? '';
   if (shape.type === 'boolean') return trueOrFalse.parse(text);
@@ -114,6 +118,7 @@ function choicesOf(shape: Shape): readonly unknown[] | undefined {
   return shape.const === undefined ? (shape.enum ?? shape.anyOf?.map((one) => one.const)) : [shape.const];
 }
 
+/** Returns the words that complete "must be …" for this shape. */
 function describe(shape: Shape): string {
   if (shape.type === 'array') return 'a list';
   if (shape.type === 'integer') return `a whole number of at least ${shape.minimum ?? 0}`;

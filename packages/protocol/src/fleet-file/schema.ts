@@ -1,4 +1,7 @@
-/** The schema of a fleet file. The command line, the hub and editors all validate with it. */
+/**
+ * The JSON Schema of a fleet file: the YAML that declares the hub's hosts, pools, secrets, identities and operators for
+ * `rollcall apply`. The command line, the hub and editors all validate with this schema.
+ */
 import { ALLOWED_URI } from '@rollcall/core/internal/adoption';
 import { systems } from '@rollcall/core/internal/credentials';
 import { snakeKeys } from '@rollcall/core/internal/fleet-file';
@@ -21,11 +24,12 @@ import { declaration } from '../secrets/declaration.ts';
 import { secretPolicy } from '../secrets/policy.ts';
 import { acceptedRisk, acceptedRisks } from '../secrets/risks.ts';
 
-/** A misspelled key must not be ignored. */
+/** Returns an object schema that rejects unknown keys, so that a misspelled key is not silently ignored. */
 function closed<Properties extends TProperties>(properties: Properties): TObject<Properties> {
   return Type.Object(properties, { additionalProperties: false });
 }
 
+/** Returns the schema of a mapping from names that match `key` to values that match `value`. */
 function named<Value extends TSchema>(key: TString, value: Value): TUnsafe<Record<string, Static<Value>>> {
   return Type.Unsafe({ type: 'object', propertyNames: key, additionalProperties: value });
 }
@@ -34,7 +38,10 @@ function optional<Value extends TSchema>(value: Value, description: string): TOp
   return Type.Optional(Type.Unsafe({ ...value, description })) as TOptional<TUnsafe<Static<Value>>>;
 }
 
-/** Text in one of these forms, each with a prefix. Errors say that it "must be" the title. */
+/**
+ * Returns the schema of a string that matches one of `forms`, each of which may have a prefix such as `pool:`. `title`
+ * completes the error message "must be …".
+ */
 function text(title: string, ...forms: (TString | readonly [prefix: string, TString])[]): TString {
   const patterns = forms.map((form) => {
     const [prefix, { pattern }] = (Array.isArray(form) ? form : ['', form]) as unknown as [string, { pattern: string }];
@@ -182,7 +189,9 @@ function maxItemsOf(list: TSchema): number {
   return (list as { readonly maxItems: number }).maxItems;
 }
 
-/** Without our own keyword `kind`, which strict validators refuse. */
+/**
+ * Returns the schema as JSON text for editors. It omits Rollcall's own keyword `kind`, which strict validators reject.
+ */
 export function renderFleetSchema(): string {
   const schema = {
     $schema: 'http://json-schema.org/draft-07/schema#',
