@@ -122,8 +122,9 @@ const KERNEL_PATH = /^\/(?:proc$|sys$|dev\/(?!shm(?:\/|$)))/;
 const MAX_LINKS = 40;
 
 /**
- * Like `realpath` for an absolute path, but returns `undefined` for a loop or a path through /proc, /sys or /dev. It resolves one name
- * at a time, because `realpath` can fail inside /proc without saying where. Latin-1 preserves names that are not UTF-8.
+ * Like `realpath` for an absolute path, but returns `undefined` for a loop or a path through /proc, /sys or /dev. It
+ * resolves one name at a time, because `realpath` can fail inside /proc without saying where. Latin-1 preserves names
+ * that are not UTF-8.
  */
 function resolveLink(link: Buffer): Buffer | undefined {
   const names = link.toString('latin1').split('/');
