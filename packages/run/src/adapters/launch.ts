@@ -1,6 +1,9 @@
 /**
- * Replaces the process of the command line. A job takes its place, so signals, terminal and exit status need no
- * forwarding. A daemon gets the wrapper, which starts without the memory of the command line.
+ * The last step of the `rollcall run` command, which replaces the CLI's process with `execvp`.
+ * - A job (a program that is not restarted) replaces the process directly, so that signals, the terminal and the exit
+ *   status need no forwarding.
+ * - For a daemon, or in a container's first process, the wrapper (`run-main.ts`) replaces the process, and then starts
+ *   and supervises the program. The wrapper thus runs without the memory that the CLI has allocated.
  */
 import { accessSync, constants, readFileSync, readlinkSync, realpathSync, statSync } from 'node:fs';
 import { constants as system } from 'node:os';
@@ -21,11 +24,16 @@ import { inCallersDomain, readContexts } from './process/selinux-domain.ts';
 import { F_GETFL, F_SETFD, F_SETFL, libc, SIG_DFL, unblockSignals } from './system/libc.ts';
 import { say, warn } from './system/log.ts';
 
+/** The environment variable that passes the `RunPlan` to the wrapper, as JSON. */
 export const PLAN_VARIABLE = 'ROLLCALL_RUN_PLAN';
-/** Under this name, the single executable runs `run-main.ts` instead of the CLI. */
+/** With this name as `argv[0]`, the single executable runs `run-main.ts` instead of the CLI. */
 const WRAPPER_NAME = 'rollcall-run';
 
-/** Returns only if the program cannot be executed. */
+/**
+ * Reads the secrets, and replaces this process with the job or the wrapper. Returns only if a job cannot be executed.
+ * Throws `run_unsupported` if the wrapper cannot be executed, `run_secret_in_arguments` as described at
+ * `checkArguments`, and the errors of `takeCredential` and of the template.
+ */
 export function launch(plan: RunPlan, template?: ProcessTemplate): void {
   const realPaths = plan.files?.map((path) => attempt(() => realpathSync(path)) ?? path) ?? [];
   const known = plan.secrets.map((secret) => ({
@@ -42,9 +50,9 @@ export function launch(plan: RunPlan, template?: ProcessTemplate): void {
     };
   });
   const variables = environmentOf(credentials, process.env[MARK_VARIABLE]);
-  // A daemon gets its own rendering later, and this one only finds mistakes.
+  // For a daemon, this only validates the template, because the wrapper fills it in again for each process.
   const rendering = credentials[0] && template?.open(credentials[0], plan.command);
-  // A unit may still load the old token, which would stay in the wrapper as a stray copy.
+  // A systemd unit may still load the old token, which would remain in the wrapper's environment as a stray copy.
   for (const name of Object.keys(variables)) if (name !== MARK_VARIABLE) delete process.env[name];
   const { variables: inherited, standIns } = withStandIns(process.env, plan.files ? known : []);
   const all = { ...withVersions(inherited, standIns, credentials), ...variables };
@@ -66,17 +74,21 @@ export function launch(plan: RunPlan, template?: ProcessTemplate): void {
   const secrets = plan.secrets.map((secret, at) => ({ ...secret, omits: credentials[at]?.omits }));
   const daemon: RunPlan = { ...plan, command: inCallersDomain(plan.command, contexts), secrets, standIns };
   setVariables({ ...inherited, [PLAN_VARIABLE]: JSON.stringify(daemon) });
-  // The arguments are only for `ps`.
+  // The wrapper ignores the original arguments. They are passed so that `ps` shows them.
   execute(process.execPath, [WRAPPER_NAME, ...scriptOf('run-main'), ...process.argv.slice(2)]);
   throw new RollcallError('run_unsupported');
 }
 
-/** Leaves the others alone, because Node would damage a value that is not UTF-8. */
+/** Sets only the variables that differ, because Node would corrupt a value that is not UTF-8 by writing it back. */
 function setVariables(variables: Variables): void {
   for (const [name, value] of Object.entries(variables)) if (process.env[name] !== value) process.env[name] = value;
 }
 
-/** A command line that worked in 0.4.0 must still start, so it gets only a warning for a literal copy. */
+/**
+ * Warns if the arguments contain a placeholder for a secret (unless --quiet is set), because other users can read
+ * arguments. If they contain the literal secret, throws `run_secret_in_arguments` when --file or a placeholder is used.
+ * Otherwise it only warns, because a command line that worked in 0.4.0 must still start.
+ */
 function checkArguments({ command, files, isQuiet }: RunPlan, values: readonly Value[]): void {
   if (attempt(() => hasLiteral(command, values)) !== false) {
     if (files !== undefined || hasPlaceholder(command)) throw new RollcallError('run_secret_in_arguments');
@@ -89,11 +101,15 @@ function checkArguments({ command, files, isQuiet }: RunPlan, values: readonly V
     );
 }
 
-/** The program of a front's unit, and its first arguments, beginning with its name. */
+/**
+ * Returns the start of the command for the systemd unit of a front (the proxy before a server's port): the executable,
+ * its `argv[0]`, and any arguments that Node needs.
+ */
 export function frontCommand(): string[] {
   return [process.execPath, 'rollcall-front', ...scriptOf('front-main')];
 }
 
+/** Returns the arguments with which Node runs the entry point. The single executable needs none. */
 function scriptOf(entry: string): string[] {
   if (isSea()) return [];
   const extension = extname(import.meta.url);
@@ -101,14 +117,20 @@ function scriptOf(entry: string): string[] {
   return [...flags, '--disable-sigusr1', '--', fileURLToPath(new URL(`${entry}${extension}`, import.meta.url))];
 }
 
-/** The kernel gives the first process of a container only the signals that it handles. */
+/**
+ * Makes this process exit on SIGINT and SIGTERM if it is the first process of a container. The kernel delivers to such
+ * a process only the signals for which it has a handler.
+ */
 export function exitOnSignals(): void {
   if (process.pid !== 1) return;
   for (const signal of ['SIGINT', 'SIGTERM'] as const)
     process.on(signal, () => process.exit(128 + system.signals[signal]));
 }
 
-/** Searches as a shell does. Throws `run_unsupported` where no program could be started. */
+/**
+ * Searches for a program as a shell does, and returns whether it exists and is executable. Throws `run_unsupported` on
+ * a platform where no program could be started.
+ */
 export function findProgram(name: string): 'found' | 'missing' | 'not_executable' {
   libc();
   const paths = name.includes('/')
@@ -128,7 +150,10 @@ function isExecutable(path: string): boolean {
   }
 }
 
-/** Node marks inherited files as close-on-exec. Those below its own first descriptor are certainly inherited. */
+/**
+ * Clears the close-on-exec flag that Node sets on inherited file descriptors, so that the program inherits them too. It
+ * covers the descriptors up to the first one that is closed or is Node's own, because those are certainly inherited.
+ */
 export function passOnFiles(): void {
   for (
     let fd = 0;
@@ -138,14 +163,15 @@ export function passOnFiles(): void {
     libc().fcntl(fd, F_SETFD, 0n);
 }
 
+/** Replaces this process with `program`. Returns only if that fails. */
 function execute(program: string, argv: readonly string[]): void {
   const c = libc();
   passOnFiles();
-  // Programs expect blocking streams, and to end when their reader does. Node has changed both.
+  // Programs expect blocking streams, and to be killed by SIGPIPE when their reader exits. Node has changed both.
   for (const fd of [0, 1, 2]) c.fcntl(fd, F_SETFL, BigInt(c.fcntl(fd, F_GETFL, 0n) & ~constants.O_NONBLOCK));
   for (const signal of [system.signals.SIGPIPE, system.signals.SIGXFSZ]) c.signal(signal, SIG_DFL);
   unblockSignals();
-  // One buffer has the pointers and the texts, so that no text is collected before the call.
+  // One buffer contains both the pointers and the strings, so that no string is garbage-collected before the call.
   let at = 8 * (argv.length + 1);
   const block = Buffer.from(new ArrayBuffer(at + Buffer.byteLength(argv.join('\0')) + 1));
   for (const [index, text] of argv.entries()) {

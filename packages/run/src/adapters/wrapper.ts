@@ -1,4 +1,13 @@
-/** Performs the supervisor's actions, and tells it what happens. An error here is a warning: the program goes on. */
+/**
+ * The wrapper is the `rollcall run` process that stays running as the parent of a program, and restarts a daemon when
+ * its secrets change. The supervisor (`supervisor/supervise.ts`) makes the decisions. This file performs the
+ * supervisor's actions, and reports events back to it. Most errors here only log a warning, so that the program keeps
+ * running.
+ *
+ * A "run" is one process of the program. The optional "front" is the proxy that keeps the program's port open during a
+ * restart. The agent writes each secret to a "token file", and exchanges state with the wrapper through "claims", which
+ * are file locks. A parameter named `at` is an index into `plan.secrets`.
+ */
 
 import { randomInt } from 'node:crypto';
 import { closeSync } from 'node:fs';
@@ -39,30 +48,32 @@ import { SystemdUnit } from './process/systemd-unit.ts';
 import { describeError, say, survive, warn, warnAbout } from './system/log.ts';
 
 const POLL_MS = 200;
-const ASK_MS = 25;
+const MIN_PROBE_INTERVAL_MS = 25;
 const NO_AGENT: Answer = { agent: 'none', hasTurn: false, isNoted: false };
-/** A terminal sends these to the program too. */
+/** The signals that a terminal also sends directly to a program in the foreground. */
 const FROM_TERMINAL: readonly Signal[] = ['SIGINT', 'SIGQUIT', 'SIGWINCH'];
 
+/** Runs and supervises the program of one `RunPlan`. `run-main.ts` creates one instance. */
 export class Wrapper {
   readonly #plan: RunPlan;
   readonly #ports: readonly Port[];
   readonly #front: Front | undefined;
   readonly #witness: StopWitness | undefined;
   readonly #template: ProcessTemplate | undefined;
+  /** By run id: the filled-in copy of the `--template` file, which stays open until the run has stopped. */
   readonly #renderings = new Map<number, Rendering>();
-  /** For each stop signal, the processes that got its last instance directly, and must not get it twice. */
+  /** For each stop signal, the processes that received it directly the last time, and must not receive it twice. */
   readonly #reached = new Map<Signal, Promise<ReadonlySet<number>>>();
   readonly #clock = createSystemClock();
   readonly #unit: SystemdUnit;
   readonly #program: Program;
-  /** For each secret, with --file. */
+  /** The managed files of `--file`, with one entry for each secret. Empty without that flag. */
   readonly #files: readonly ProgramFiles[];
   readonly #keyCommands: KeyCommands | undefined;
-  /** For each secret. The program does not inherit these. */
+  /** The wrapper's own claims, with one entry for each secret. The program does not inherit them. */
   readonly #claims: readonly HeldClaims[];
   readonly #backends = new Map<number, Backend>();
-  /** A second SIGTERM would end the graceful stop of some programs. */
+  /** The stops in progress, by run id. A second SIGTERM would abort the graceful shutdown of some programs. */
   readonly #stops = new Map<number, Promise<void>>();
   readonly #exit = Promise.withResolvers<Exit>();
   readonly #podStop: PodStop | undefined;
@@ -97,7 +108,11 @@ export class Wrapper {
     this.#state = this.#first.state;
   }
 
-  /** Resolves when the program has ended for good. Rejects only before its first start. */
+  /**
+   * Opens the front's port, starts the program, and supervises it. Resolves to how the wrapper should exit once the
+   * program has exited and will not be restarted. Rejects only before the first start: with `run_backend_taken` if
+   * something already listens at the program's address, or if the front cannot listen.
+   */
   async run(): Promise<Exit> {
     for (const { to } of this.#ports)
       if (to !== undefined && (await isListening(to))) throw new RollcallError('run_backend_taken');
@@ -105,13 +120,18 @@ export class Wrapper {
     this.#hasBegun = true;
     this.#front?.poll(this.#state.files[0]);
     this.#apply(this.#first);
-    const looking = setInterval(() => this.#poll(), POLL_MS);
+    const pollTimer = setInterval(() => this.#poll(), POLL_MS);
     const exit = await this.#exit.promise;
-    clearInterval(looking);
+    clearInterval(pollTimer);
     this.#unit.close();
     return exit;
   }
 
+  /**
+   * Handles a signal that the wrapper has received, normally by forwarding it to the program. In a pod, `PodStop`
+   * decides when a stop signal is forwarded. Before the first start, a stop signal exits the wrapper with status 128
+   * plus the signal number, and other signals are ignored.
+   */
   forward(signal: Signal): void {
     if (!this.#hasBegun) {
       if (this.#isStop(signal)) process.exit(128 + (typeof signal === 'number' ? signal : constants.signals[signal]));
@@ -123,7 +143,7 @@ export class Wrapper {
     return (this.#podStop === undefined ? STOP_SIGNALS : POD_STOP_SIGNALS).includes(signal) || this.#isFinal(signal);
   }
 
-  /** Whether the program is not expected to survive the signal. */
+  /** Returns whether the program is expected to exit: after SIGTERM, or a signal with which systemd stops the unit. */
   #isFinal(signal: Signal): boolean {
     return signal === 'SIGTERM' || this.#unit.settings?.endings.includes(signal) === true;
   }
@@ -131,10 +151,11 @@ export class Wrapper {
   #pass(signal: Signal): void {
     const isFinal = this.#isFinal(signal);
     if (isFinal || STOP_SIGNALS.includes(signal)) this.#reached.set(signal, this.#findReached(signal));
-    this.#tell({ type: 'signaled', signal, isStop: this.#isStop(signal), isFinal });
+    this.#dispatch({ type: 'signaled', signal, isStop: this.#isStop(signal), isFinal });
     if (isFinal) this.#front?.followStop().catch(warnAbout);
   }
 
+  /** Resolves to the processes that have received the signal directly, because it was sent to the whole unit. */
   async #findReached(signal: Signal): Promise<ReadonlySet<number>> {
     const reachable = this.#witness && survive(() => this.#program.listReachable());
     return reachable && (await this.#witness?.hasReachedAll(signal)) ? reachable : new Set();
@@ -144,25 +165,28 @@ export class Wrapper {
     const files = this.#plan.secrets.map(readTokens);
     const unread = this.#plan.secrets[files.indexOf(undefined)];
     if (unread !== undefined && this.#plan.restarts) warnAbout(unreadableError(unread));
-    // An unreadable file leaves the last tokens valid.
+    // While the token file is unreadable, the tokens that were last read stay valid.
     survive(() => this.#front?.poll(files[0] ?? this.#state.files[0]));
     this.#podStop?.poll();
     this.#relay();
     if (needsWatchdog(this.#state, this.#clock.monotonic())) survive(() => this.#unit.feedWatchdog());
     survive(() => this.#program.reapOrphans());
-    this.#tell({ type: 'polled', files, isWorse: this.#front?.isWorse() === true });
+    this.#dispatch({ type: 'polled', files, isWorse: this.#front?.isWorse() === true });
     if (this.#state.step.name === 'running' && this.#state.stop === undefined)
       survive(() => this.#keyCommands?.poll(this.#state.files, this.#state.settings.id));
   }
 
+  /** Relays the program's pending `sd_notify` messages to systemd. */
   #relay(): void {
     survive(() => this.#unit.relay(isReplacing(this.#state)));
   }
 
-  #tell(event: SupervisorEvent): void {
+  /** Passes an event to the supervisor, and applies the resulting transition. */
+  #dispatch(event: SupervisorEvent): void {
     survive(() => this.#apply(supervise(this.#state, this.#clock.monotonic(), event)));
   }
 
+  /** Stores the new state, publishes it to the agent as claims, and only then starts the actions. */
   #apply({ state, actions }: Transition): void {
     this.#state = state;
     for (const [at, claims] of this.#claims.entries()) survive(() => this.#claim(claims, at));
@@ -184,10 +208,10 @@ export class Wrapper {
     const backend = 'run' in action ? this.#backends.get(action.run) : undefined;
     switch (action.type) {
       case 'ask_agent':
-        return this.#tell({
+        return this.#dispatch({
           type: 'answered',
           answer: survive(() => this.#askAgent()) ?? NO_AGENT,
-          cannotStart: survive(() => this.#rehearseStart()) === undefined,
+          cannotStart: survive(() => this.#validateNextStart()) === undefined,
         });
       case 'start':
         return this.#start(action.run, action.rollbackTo);
@@ -195,14 +219,14 @@ export class Wrapper {
         return backend && this.#front?.serve(backend);
       case 'drain':
         await this.#front?.drain(this.#limitOf(action.run)).catch(warnAbout);
-        return this.#tell({ type: 'drained' });
+        return this.#dispatch({ type: 'drained' });
       case 'retire':
       case 'stop':
         if (action.type === 'retire' && backend !== undefined)
           await this.#front?.awaitEnd(backend, this.#limitOf(action.run)).catch(warnAbout);
         if (backend !== undefined) survive(() => this.#front?.disconnect(backend));
         await this.#stop(action.run);
-        return this.#tell({ type: 'stopped', run: action.run });
+        return this.#dispatch({ type: 'stopped', run: action.run });
       case 'signal':
         return this.#signal(action.run, action.signal);
       case 'log_restart':
@@ -216,12 +240,13 @@ export class Wrapper {
         );
       case 'close':
         await this.#close(action.isOrderly).catch(warnAbout);
-        return this.#tell({ type: 'closed' });
+        return this.#dispatch({ type: 'closed' });
       case 'exit':
         return this.#exit.resolve(action.exit);
     }
   }
 
+  /** Returns the agent's current answer. Throws `run_processes_unknown` if the claims cannot be read. */
   #askAgent(): Answer {
     const log = this.#front?.log;
     // A pod that is being deleted needs no new version.
@@ -232,8 +257,11 @@ export class Wrapper {
     return readAgentAnswer(claims, this.#state.settings.id);
   }
 
-  /** Throws what would otherwise fail only after the old process has stopped. */
-  #rehearseStart(): true {
+  /**
+   * Prepares a start with the current versions as a dry run, and throws any error that would otherwise occur only after
+   * the old process has stopped.
+   */
+  #validateNextStart(): true {
     const { files } = this.#state;
     const next = files.flatMap((file) => chooseToken(file) ?? []);
     if (next[0] === undefined || next.length < files.length) return true;
@@ -243,6 +271,7 @@ export class Wrapper {
     return true;
   }
 
+  /** Claims the credentials, waits for the managed files, spawns the process, and waits until it is ready. */
   async #start(run: number, rollbackTo: readonly number[] | undefined): Promise<void> {
     const credentials: HeldCredential[] = [];
     let outdated: string | undefined;
@@ -251,14 +280,14 @@ export class Wrapper {
       if (this.#files.length > 0) outdated = await this.#awaitFiles(credentials);
     } catch (thrown) {
       for (const { claims } of credentials) claims.close();
-      return this.#tell({ type: 'aborted', error: describeError(thrown) });
+      return this.#dispatch({ type: 'aborted', error: describeError(thrown) });
     }
     if (this.#state.run.id !== run || this.#state.step.name !== 'starting' || this.#state.stop !== undefined) {
       for (const { claims } of credentials) claims.close();
-      return this.#tell({ type: 'exited', run, ending: { status: 0 } });
+      return this.#dispatch({ type: 'exited', run, ending: { status: 0 } });
     }
     const tokens = credentials.map(({ version, token, other }) => ({ version, token, ...(other && { other }) }));
-    this.#tell({ type: 'started', tokens });
+    this.#dispatch({ type: 'started', tokens });
     try {
       if (outdated !== undefined) throw new RollcallError('run_file_outdated', { cause: outdated });
       const [port] = this.#ports;
@@ -267,20 +296,22 @@ export class Wrapper {
       const rendering = credentials[0] && this.#template?.open(credentials[0], command);
       if (rendering !== undefined) this.#renderings.set(run, rendering);
       const invocation = this.#unit.handOver(rendering?.command ?? command);
-      this.#program.start(run, invocation, credentials, (ending) => this.#tell({ type: 'exited', run, ending }));
+      this.#program.start(run, invocation, credentials, (ending) => this.#dispatch({ type: 'exited', run, ending }));
       if (to !== undefined && tokens[0] !== undefined)
         this.#backends.set(run, { to, token: tokens[0], isRollback: rollbackTo !== undefined });
     } catch (thrown) {
       warnAbout(thrown);
       for (const { claims } of credentials) claims.close();
-      return this.#tell({ type: 'exited', run, ending: { status: CANNOT_START } });
+      return this.#dispatch({ type: 'exited', run, ending: { status: CANNOT_START } });
     }
     await this.#awaitReady(run);
   }
 
   /**
-   * A file that keeps another version fails a switch that has a way back, and this names it. Any other start takes the
-   * file's version, or the current one if that has ended.
+   * Waits for the agent to write the versions in `credentials` to the managed files. If a file keeps another version
+   * during a switch that can be rolled back, resolves to that file's path, which fails the switch. Any other start uses
+   * the file's version instead, by replacing the entry in `credentials`. If that version is no longer accepted, the
+   * start keeps the current version, and logs a warning.
    */
   async #awaitFiles(credentials: HeldCredential[]): Promise<string | undefined> {
     const found = await Promise.all(credentials.map(async (one, at) => this.#files[at]?.request(one).catch(warnAbout)));
@@ -294,7 +325,11 @@ export class Wrapper {
     return undefined;
   }
 
-  /** The old process may be gone already, so a restart falls back to the tokens that were last read. */
+  /**
+   * Reads and claims the credential of one secret. If that fails during a restart, it falls back to the tokens that
+   * were last read, because the old process may already have stopped. Throws on the first start, if the secret was
+   * withdrawn, or if there is no token to fall back to.
+   */
   #take(at: number, preferred: number | undefined): HeldCredential {
     const secret = this.#plan.secrets[at] as RunPlan['secrets'][number];
     try {
@@ -308,6 +343,7 @@ export class Wrapper {
     }
   }
 
+  /** Probes the process through the front, at growing intervals of up to a second, while the run is starting. */
   async #awaitReady(run: number): Promise<void> {
     const front = this.#front;
     const backend = this.#backends.get(run);
@@ -316,10 +352,11 @@ export class Wrapper {
       const { startedAtMs, startTimeoutMs } = this.#state;
       const elapsedMs = this.#clock.monotonic() - startedAtMs;
       const found = await front.probe(backend, startTimeoutMs, elapsedMs >= startTimeoutMs).catch(warnAbout);
-      if (found === 'taken') this.#tell({ type: 'port_taken', run });
-      else if (found === 'unguarded') this.#tell({ type: 'aborted', error: { code: 'run_port_unguarded' } });
-      else if (found === 'ready' || found === 'worse') this.#tell({ type: 'ready', run, isWorse: found === 'worse' });
-      else await this.#clock.sleep(Math.min(1_000, ASK_MS + elapsedMs / 20));
+      if (found === 'taken') this.#dispatch({ type: 'port_taken', run });
+      else if (found === 'unguarded') this.#dispatch({ type: 'aborted', error: { code: 'run_port_unguarded' } });
+      else if (found === 'ready' || found === 'worse')
+        this.#dispatch({ type: 'ready', run, isWorse: found === 'worse' });
+      else await this.#clock.sleep(Math.min(1_000, MIN_PROBE_INTERVAL_MS + elapsedMs / 20));
     }
   }
 
@@ -332,7 +369,7 @@ export class Wrapper {
     const rendering = this.#renderings.get(run);
     this.#renderings.delete(run);
     if (rendering !== undefined) closeSync(rendering.fd);
-    // Its last messages must be judged while the supervisor still knows about this process.
+    // Evaluate the process's last `sd_notify` messages while the supervisor still knows about the process.
     this.#relay();
   }
 
@@ -352,17 +389,18 @@ export class Wrapper {
     if (this.#plan.restarts) {
       await this.#keyCommands?.close();
       await Promise.all([standby, leaving].flatMap((other) => (other ? this.#stop(other.id) : [])));
-      // Alone, the last run also stops the processes whose parent was unknown.
+      // Stop this run last: as the only run left, it also stops the processes that could not be attributed to a run.
       await this.#stop(run.id);
     }
     this.#relay();
     await this.#front?.close(isOrderly);
   }
 
+  /** Sends the signal to the run's main process, unless systemd or the terminal has already sent it there. */
   async #signal(run: number, signal: Signal): Promise<void> {
     const reached = await this.#reached.get(signal);
     const pid = this.#program.pidOf(run);
-    // In a pod with a terminal, these signals still come from the runtime, and only to the wrapper.
+    // In a pod with a terminal, these signals still come from the container runtime, and reach only the wrapper.
     const mayBeShared = this.#podStop === undefined && FROM_TERMINAL.includes(signal);
     if (pid !== undefined && !reached?.has(pid) && !(mayBeShared && isInForeground(pid)))
       this.#program.signal(run, signal);
@@ -374,8 +412,8 @@ export class Wrapper {
 
   #describeVersions(): string {
     const { tokens } = this.#state.run;
-    const name = (held?: Token): string =>
-      held?.other ? `versions ${held.version} and ${held.other.version}` : `version ${held?.version}`;
+    const name = (token?: Token): string =>
+      token?.other ? `versions ${token.version} and ${token.other.version}` : `version ${token?.version}`;
     const describe = ({ secret, acceptPath }: RunPlan['secrets'][number], at: number): string =>
       `${acceptPath === undefined ? name(tokens[at]) : 'the new token'} of ${secret}`;
     return this.#plan.secrets.map(describe).join(' and ');
@@ -388,6 +426,7 @@ function settingsOf(plan: RunPlan): Settings {
   return { ...plan, secrets: plan.secrets.map(({ secret }) => secret), id: randomInt(CLAIM_IDS), handover };
 }
 
+/** Returns the command, with `{port}` in its arguments replaced by the port that was picked for this process. */
 function commandOf({ command: [file, ...args] }: RunPlan, picked: Address | undefined): RunPlan['command'] {
   return [file, ...args.map((text) => (picked ? text.replaceAll(PORT_PLACEHOLDER, `${picked.port}`) : text))];
 }

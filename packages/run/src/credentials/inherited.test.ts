@@ -20,7 +20,7 @@ function start(variables: Variables, token: string, files: Buffer[] = [], comman
   return { ...withVersions(kept.variables, kept.standIns, [credential]), ...own };
 }
 
-it('gives an inherited login each version, at the address that this host uses', () => {
+it('updates an inherited login to each version, and keeps the address that this host uses', () => {
   const variables = { DATABASE_URL: AT_REPLICA, OTHER: 'a=b\nc', EMPTY: '' };
   expect(start(variables, first)).toEqual(variables);
   expect(start(variables, second)['DATABASE_URL']).toBe('postgres://app_b:second-password-0123@replica/shop');
@@ -56,7 +56,7 @@ function restart(variables: Variables, ...managed: SharedFile[]): Variables {
   return withVersions(kept.variables, kept.standIns, [{ token: NEXT }]);
 }
 
-it('leaves the variables that a managed file leaves, and keys that are no place', () => {
+it('keeps the variables that a managed file skips, and keys that are not an approved location', () => {
   const same = { SKIPPED: LONG, ENCRYPTION_KEY: LONG };
   const started = restart({ ...same, SECRET: LONG, PEER: LONG }, managedWith([LONG], ['SECRET'], ['SKIPPED']));
   expect(started).toEqual({ ...same, SECRET: NEXT, PEER: NEXT });
@@ -70,7 +70,7 @@ it('follows its own file where the file of another program skips the same name',
   ]);
 });
 
-it('replaces an earlier password at its place, without anything that could confirm a guess', () => {
+it('replaces an earlier password at its approved location, without storing anything that could confirm a guess', () => {
   const file = managedWith(['hunter2', LONG], ['URL']);
   expect(file).toEqual(managedWith(['letmein', LONG], ['URL']));
   expect(JSON.stringify(file)).not.toContain(digestOf(LONG));

@@ -1,6 +1,10 @@
 /**
- * A unit loads a managed file into variables, and some have the secret under a name that Rollcall does not set. The wrapper
- * keeps those with a stand-in, so that it has no stray copy, and gives each process its own version there.
+ * Handles copies of a secret in the environment that the wrapper (the `rollcall run` process) inherits. A systemd unit
+ * can load a managed file (a file in which the agent replaces the secret) into variables, some of which contain the
+ * secret under a name that Rollcall does not set. The wrapper replaces those copies with a placeholder, the "stand-in",
+ * so that it keeps no stray copy. For each process, it replaces the stand-in with that process's version.
+ *
+ * In a `SharedFile`, `places` lists the settings that the agent rewrites, and `left` those that it leaves unchanged.
  */
 import {
   type Copy,
@@ -22,15 +26,19 @@ import { MARK_VARIABLE } from './marks.ts';
 export type Variables = Readonly<Record<string, string | undefined>>;
 
 export interface KnownSecret {
+  /** The accepted values of the secret. */
   readonly values: readonly Value[];
+  /** The agent's descriptions of the secret's managed files. */
   readonly managed?: readonly SharedFile[] | undefined;
 }
 
 const SEPARATOR = '\0\n';
 
 /**
- * A host may use a login with another address than the import had, such as that of a replica. So if the program already gets
- * the login from its variables or files, Rollcall sets only the missing variables that its arguments need.
+ * Returns the names of the credential's variables that Rollcall must not set. The list is empty for a plain token, and
+ * for a login that the program does not already receive from its own variables or files. Otherwise, Rollcall sets only
+ * the missing variables that the arguments refer to. The reason is that a host may use the login with an address other
+ * than the imported one, such as that of a replica.
  */
 export function findOmitted(
   credential: Credential,
@@ -39,15 +47,20 @@ export function findOmitted(
 ): string[] {
   if (fieldsOf(credential.token) === undefined) return [];
   const names = Object.keys(environmentOf([credential], undefined)).filter((name) => name !== MARK_VARIABLE);
-  const hasIt = (text: Buffer): boolean => findCopies(text, known).length > 0;
-  // Otherwise an inherited variable has an unknown version, and must not stay.
+  const containsSecret = (text: Buffer): boolean => findCopies(text, known).length > 0;
+  // A file counts only if none of these variables is inherited. An inherited variable without a recognized copy has an
+  // unknown version, and must be overwritten.
   const isSupplied =
     findFollowing(toText(variables), known).length > 0 ||
-    (files.some(hasIt) && !names.some((name) => name in variables));
+    (files.some(containsSecret) && !names.some((name) => name in variables));
   const isNeeded = (name: string): boolean => !(name in variables) && command.join().includes(`{rollcall:${name}}`);
   return isSupplied ? names.filter((name) => !isNeeded(name)) : [];
 }
 
+/**
+ * Returns `variables` with each copy that should follow rotations replaced by a stand-in, and the stand-in of each
+ * secret.
+ */
 export function withStandIns(
   variables: Variables,
   secrets: readonly KnownSecret[],
@@ -62,6 +75,10 @@ export function withStandIns(
   return { variables: fromText(text), standIns };
 }
 
+/**
+ * Returns `variables` with each stand-in replaced by the value of the credential at the same index, escaped like the
+ * original copy.
+ */
 export function withVersions(
   variables: Variables,
   standIns: readonly StandIn[],
@@ -80,8 +97,9 @@ export function withVersions(
 }
 
 /**
- * Whether a running wrapper would keep changing what the managed file is about to leave alone. It chose its stand-ins when
- * it started. One of 0.5.0, whose secrets name no files, also waits until each copy in the file has changed.
+ * Returns whether a running wrapper would keep replacing a variable that the managed file is about to leave unchanged.
+ * That can happen because the wrapper chose its stand-ins when it started. The result is always true for a wrapper of
+ * 0.5.0, whose secrets list no files, because it also waits until every copy in the file has changed.
  */
 export function ignoresLeft(
   { secrets, standIns = [] }: Pick<RunPlan, 'secrets' | 'standIns'>,
@@ -93,11 +111,15 @@ export function ignoresLeft(
   return findCopies(toText(variables), { values: standIns }).some(({ setting }) => isLeft(setting, names, left));
 }
 
+/** Returns whether `left` covers the setting. An exact match in `places` overrides a match in another section. */
 function isLeft(setting: string, places: readonly string[], left: readonly string[]): boolean {
   return namesSetting(left, setting) && (!places.includes(setting) || left.includes(setting));
 }
 
-/** `paths` are the program's own files. What is a place there follows, whatever another file leaves out. */
+/**
+ * Returns the managed files as they apply to a program whose own files are `paths`. A setting that the agent rewrites
+ * in one of those files follows rotations, even if another file leaves a setting of that name unchanged.
+ */
 export function seenBy(paths: readonly string[], managed: readonly SharedFile[]): SharedFile[] {
   const own = managed.filter(({ path }) => paths.includes(path));
   const places = own.flatMap((file) => file.places.map(({ name }) => name));
@@ -106,7 +128,11 @@ export function seenBy(paths: readonly string[], managed: readonly SharedFile[])
   );
 }
 
-/** A variable keeps its value if a managed file leaves it alone, or if it may be a key that only has the same value. */
+/**
+ * Returns the copies of the secret in the environment `text` that should follow rotations. A variable is excluded if a
+ * managed file leaves it unchanged, or if its name suggests a key that merely has the same value and no managed file
+ * rewrites it. Without managed files, all copies are returned.
+ */
 function findFollowing(text: Buffer, { values, managed = [] }: KnownSecret): Copy[] {
   const earlier = Object.entries(fromText(text)).flatMap(([name, value = '']) =>
     managed.flatMap((file) => recognizeEarlier(name, value, file)),

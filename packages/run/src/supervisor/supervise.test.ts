@@ -122,13 +122,13 @@ describe('a restart', () => {
     ['cluster', true, [1], true],
     ['cluster', false, [1], false],
     ['cluster', false, [], true],
-  ])('with the agent %s, the turn %s and the old versions %j begins: %s', (agent, hasTurn, old, begins) => {
+  ])('with the agent %s, the restart slot %s and the old versions %j begins: %s', (agent, hasTurn, old, begins) => {
     const bench = running('holds');
     bench.answer = { agent, hasTurn, isNoted: false };
     expect(bench.send(2, ...old)).toBe(begins ? 'drain 1' : '');
   });
 
-  it('stops nothing for a process that cannot start, until the old version ends', () => {
+  it('keeps the old process if the new one cannot start, until the old version is no longer accepted', () => {
     const bench = running('holds');
     bench.cannotStart = true;
     expect([bench.send(2, 1), bench.poll(60_000), bench.told]).toEqual(['', '', 'failed 1 7 status 126']);
@@ -137,7 +137,7 @@ describe('a restart', () => {
     expect([bench.send(3, 1), bench.send(3)]).toEqual(['', 'drain 1']);
   });
 
-  it('asks the agent only while it is due, and every file is readable', () => {
+  it('asks the agent only while a restart is due and every file is readable', () => {
     const bench = running('holds');
     const poll = (...files: (Tokens | undefined)[]) =>
       supervise(bench.state, bench.nowMs, { type: 'polled', files, isWorse: false }).actions;
@@ -158,14 +158,14 @@ describe('a restart', () => {
     expect(programOf(bench.state, 0).restartMs).toBe(1_000);
   });
 
-  it('without a port needs the whole start timeout, whatever arrives meanwhile', () => {
+  it('without a port must stay up for the whole start timeout, even if a newer version arrives', () => {
     const bench = running('closes');
     expect([bench.send(2, 1), bench.stop()]).toEqual(['stop 1', 'start 2 with 2 7']);
     expect([bench.send(3, 2), bench.poll(29_999), bench.told]).toEqual(['', '', 'restarting 1 7']);
     expect([bench.poll(1), bench.told, bench.poll()]).toEqual(['log_restart', 'up 2 7', 'stop 2']);
   });
 
-  it.each([true, false])('is cut short when its own version ends, if the process is ready: %s', (isReady) => {
+  it.each([true, false])('is interrupted when its version is no longer accepted (process is ready: %s)', (isReady) => {
     const bench = running('holds');
     bench.send(2, 1);
     bench.stop();
@@ -174,12 +174,12 @@ describe('a restart', () => {
     expect(bench.stop()).toBe('start 3 with 3 7');
   });
 
-  it('may interrupt the proof of the first start', () => {
+  it('may interrupt the health test of the first start', () => {
     const bench = new Bench('closes');
     expect([bench.told, bench.send(2, 1), bench.told]).toEqual(['starting 1 7', 'stop 1', 'restarting 1 7']);
   });
 
-  it('waits less for a process whose version has ended', () => {
+  it('waits less for a process whose version is no longer accepted', () => {
     const bench = running('holds');
     bench.send(2, 1);
     expect(waitLimitMs(bench.state, 1)).toBe(30_000);
@@ -202,7 +202,7 @@ describe('a restart', () => {
 });
 
 describe('a failed restart', () => {
-  it('goes back without a turn, also after the process was ready', () => {
+  it('rolls back without a restart slot, even after the process was ready', () => {
     const bench = running('holds');
     bench.send(2, 1);
     bench.answer = NO_TURN;
@@ -213,7 +213,7 @@ describe('a failed restart', () => {
     expect(bench.claims).toEqual(['holds 1', 'restarts 1', 'failed 2']);
   });
 
-  it('is retried in a turn, less and less often, and lasts until a retry has stayed up', () => {
+  it('is retried in a restart slot with growing delays, and is reported until a retry has stayed up', () => {
     const bench = failed();
     expect(bench.poll(54_999)).toBe('');
     bench.answer = NO_TURN;
@@ -232,12 +232,12 @@ describe('a failed restart', () => {
     [[1, 2], '', 'up 1 7'],
     [[3, 1], 'drain 3', 'failed 1 7 status 7'],
     [[2], 'drain 3', 'failed 1 7 status 7'],
-  ])('is followed by the versions %j with %j', ([send = 0, ...others], actions, told) => {
+  ])('reacts to the versions %j with the actions %j', ([send = 0, ...others], actions, told) => {
     const bench = failed();
     expect([bench.send(send, ...others), bench.told]).toEqual([actions, told]);
   });
 
-  it.each([[[1]], [[]]])('loses the program if no version starts, with the old versions %j', (old) => {
+  it.each([[[1]], [[]]])('reports the program as lost if no version starts, with the old versions %j', (old) => {
     const bench = running('holds');
     bench.send(2, ...old);
     bench.stop();
@@ -245,7 +245,7 @@ describe('a failed restart', () => {
     expect([bench.exit(3), bench.told]).toEqual(['close', 'lost 1 7 status 3']);
   });
 
-  it('has twice the time of a slow first start, and then goes back', () => {
+  it('waits twice as long as a slow first start took, and then rolls back', () => {
     const bench = new Bench('holds');
     expect([bench.poll(30_000), bench.claims.at(-1), bench.ready(10_000)]).toEqual([
       'log_silence',
@@ -258,7 +258,7 @@ describe('a failed restart', () => {
     expect(bench.told).toBe(`failed 1 7 status ${NO_ANSWER}`);
   });
 
-  it('keeps waiting for a slow process if there is no way back', () => {
+  it('keeps waiting for a slow process if no rollback is possible', () => {
     const bench = running('holds');
     bench.send(2);
     bench.stop();
@@ -266,7 +266,7 @@ describe('a failed restart', () => {
     expect([bench.poll(600_000), bench.stayUp(), bench.told]).toEqual(['', 'log_restart', 'up 2 7']);
   });
 
-  it('can show late as refusals, and is then not retried', () => {
+  it('can be detected later from rejected requests, and is then not retried', () => {
     const bench = running('holds');
     bench.send(2, 1);
     bench.stop();
@@ -282,7 +282,7 @@ describe('a failed restart', () => {
   });
 });
 
-describe('a start before the stop', () => {
+describe('a restart that starts the new process beside the old one', () => {
   /** The new process has had the traffic for a second. */
   function handedOver(): Bench {
     const bench = running('overlaps');
@@ -293,7 +293,7 @@ describe('a start before the stop', () => {
     return bench;
   }
 
-  it('moves the traffic and the missed signals halfway, and keeps the old process and the turn until the end', () => {
+  it('moves the traffic and the missed signals halfway, and keeps the old process and the restart slot until the end', () => {
     const bench = running('overlaps');
     const reload = () => bench.tell({ type: 'signaled', signal: 'SIGHUP' });
     expect([bench.send(2, 1), bench.ready(), bench.poll(2_499)]).toEqual(['start 2 with 2 7', '', '']);
@@ -325,14 +325,14 @@ describe('a start before the stop', () => {
     expect(bench.told).toBe('stopped 1 7 status 1');
   });
 
-  it('keeps neither process beyond the end of its version', () => {
+  it('stops either process once its version is no longer accepted', () => {
     expect([handedOver().send(2), handedOver().send(1)]).toEqual(['retire 1', 'serve 1, retire 2']);
     const bench = running('overlaps');
     expect([bench.send(2, 1), bench.send(2), bench.exit(3)]).toEqual(['start 2 with 2 7', 'stop 1', 'close']);
     expect(bench.told).toBe('lost 1 7 status 3');
   });
 
-  it('stops first if the old version has ended already', () => {
+  it('stops the old process first if its version is no longer accepted', () => {
     const bench = running('overlaps');
     expect([bench.send(2), bench.stop(), bench.exit(3)]).toEqual(['drain 1', 'start 2 with 2 7', 'close']);
   });
@@ -355,7 +355,7 @@ describe('a start before the stop', () => {
   });
 });
 
-describe('the end', () => {
+describe('the exit of the program', () => {
   const moments: Record<string, () => Bench> = {
     starting: () => new Bench('holds'),
     up: () => running('holds'),
@@ -397,7 +397,7 @@ describe('the end', () => {
     expect(bench.told).toBe(`${state} 1 7 status 143`);
   });
 
-  it('follows a withdrawal, also without a turn', () => {
+  it('follows the withdrawal of a secret, even without a restart slot', () => {
     const bench = running('holds');
     bench.answer = NO_TURN;
     bench.files[1] = { accept: [], disabled: [] };

@@ -1,6 +1,13 @@
 /**
- * The supervisor as a pure function: maps the state, the time and one event to the next state and actions. Its adapter
- * places the claims of the next state (`describe.ts`) before it performs them.
+ * The supervisor decides when the wrapper (the `rollcall run` process) starts, restarts and stops its program. It is a
+ * pure function from the state, the time and one event to the next state and a list of actions. `adapters/wrapper.ts`
+ * publishes the next state to the agent as "claims" (file locks, see `describe.ts`), and then performs the actions.
+ *
+ * A restart passes through the steps `draining`, `stopping`, `starting`, `proving` (the new process must stay up) and
+ * `running`. If the new process starts beside the old one (the "standby"), the first two steps are skipped. The
+ * supervisor does not restart a program that exits by itself outside a restart. It passes through `closing` and
+ * `closed`, and the wrapper exits too. `restart.ts` contains the restart's transitions, and `when-to-restart.ts` its
+ * conditions.
  */
 import { NO_ANSWER } from '@rollcall/core/internal/run';
 import type { Token } from '../plan.ts';
@@ -41,10 +48,12 @@ import {
 import { testRun } from './test-health.ts';
 import { isRestartDue, mayRestart } from './when-to-restart.ts';
 
-/** How long the wrapper waits for the agent before it exits. */
-const NOTE_MS = 2_000;
+/** The longest time that the wrapper waits for the agent to record the program's outcome before it exits. */
+const AGENT_WAIT_MS = 2_000;
+/** The signals that count as a request to stop the program by default. */
 export const STOP_SIGNALS: readonly Signal[] = ['SIGTERM', 'SIGINT', 'SIGQUIT'];
 
+/** Returns the initial state and the action that starts the first process. `files` has each secret's token file. */
 export function startSupervisor(settings: Settings, files: SupervisorState['files'], nowMs: number): Transition {
   const state: SupervisorState = {
     settings,
@@ -69,6 +78,7 @@ export function startSupervisor(settings: Settings, files: SupervisorState['file
   return startRun(state, nowMs);
 }
 
+/** Returns the next state and the actions to perform after `event`. Events that no longer apply change nothing. */
 export function supervise(state: SupervisorState, nowMs: number, event: SupervisorEvent): Transition {
   const { step } = state;
   if (step.name === 'closing' || step.name === 'closed') return superviseExit(state, step, nowMs, event);
@@ -98,8 +108,12 @@ export function supervise(state: SupervisorState, nowMs: number, event: Supervis
   }
 }
 
-function onPolled(before: SupervisorState, nowMs: number, look: SupervisorEvent & { type: 'polled' }): Transition {
-  const state = recordPoll(before, nowMs, look);
+/**
+ * Records a poll, and performs the first transition that is due. A secret without any accepted version has been
+ * withdrawn, which stops the program. A program that is never restarted (`restarts` is false) is left alone.
+ */
+function onPolled(before: SupervisorState, nowMs: number, poll: SupervisorEvent & { type: 'polled' }): Transition {
+  const state = recordPoll(before, nowMs, poll);
   const { settings, step, files, run, standby } = state;
   if (!settings.restarts) return to(state);
   const withdrawn = settings.secrets.find((_, at) => files[at]?.accept.length === 0);
@@ -109,8 +123,8 @@ function onPolled(before: SupervisorState, nowMs: number, look: SupervisorEvent 
   if (standby !== undefined && !areAccepted(state, standby.tokens)) return dropStandby(state, nowMs);
   if (standby !== undefined && !areAccepted(state, run.tokens)) return keepStandby(state);
   if (isLate(state, nowMs)) return onLate(state, nowMs);
-  // Without its files, nobody knows which versions the program needs.
-  const isReadable = !look.files.includes(undefined);
+  // While a token file is unreadable, it is unknown which versions the program needs.
+  const isReadable = !poll.files.includes(undefined);
   if (isReadable && mustGoBack(state)) return goBack(state, nowMs, { kind: 'refused' });
   if (step.name === 'proving' && nowMs >= (step.handoverAtMs ?? Number.POSITIVE_INFINITY))
     return handOver(state, nowMs);
@@ -118,24 +132,33 @@ function onPolled(before: SupervisorState, nowMs: number, look: SupervisorEvent 
   return isReadable && isRestartDue(state, nowMs) ? to(state, { type: 'ask_agent' }) : to(state);
 }
 
+/**
+ * Stores the token files that were readable. Also forgets a non-final stop signal that the program has survived for
+ * longer than the drain timeout, and a failure that is obsolete because the running versions are the wanted ones again.
+ */
 function recordPoll(
   state: SupervisorState,
   nowMs: number,
-  look: SupervisorEvent & { type: 'polled' },
+  poll: SupervisorEvent & { type: 'polled' },
 ): SupervisorState {
   const { settings, step, run, stop, failure } = state;
-  const next = { ...state, files: look.files.map((file, at) => file ?? state.files[at]), isWorse: look.isWorse };
-  // Some programs survive the other signals: Java prints its threads on SIGQUIT.
+  const next = { ...state, files: poll.files.map((file, at) => file ?? state.files[at]), isWorse: poll.isWorse };
+  // Some programs survive a stop signal that is not final. For example, Java only prints its threads on SIGQUIT.
   const hasSurvived = stop !== undefined && !stop.isFinal && nowMs - stop.atMs > settings.drainTimeoutMs;
   const isRolledBack =
     step.name === 'running' && areWanted(next, versionsOf(run.tokens)) && !areWanted(next, failure?.versions ?? []);
   return { ...next, stop: hasSurvived ? undefined : stop, failure: isRolledBack ? undefined : failure };
 }
 
+/** Returns whether the serving process rejects requests that its predecessor accepted, and a rollback can begin now. */
 function mustGoBack(state: SupervisorState): boolean {
   return hasTraffic(state) && state.leaving === undefined && state.isWorse && canRollBack(state);
 }
 
+/**
+ * Begins a switch to the current versions if one is due and the agent's answer permits it. If the new process is known
+ * to be unable to start, the old process keeps running for as long as its versions are accepted.
+ */
 function onAnswered(state: SupervisorState, nowMs: number, event: SupervisorEvent & { type: 'answered' }): Transition {
   if (!isRestartDue(state, nowMs) || !mayRestart(state, event.answer)) return to(state);
   const keepsRun = event.cannotStart === true && areAccepted(state, state.run.tokens);
@@ -145,7 +168,7 @@ function onAnswered(state: SupervisorState, nowMs: number, event: SupervisorEven
 function onDrained(state: SupervisorState): Transition {
   if (state.step.name !== 'draining') return to(state);
   if (state.stop === undefined || state.run.ending !== undefined) return stopRun(state);
-  // The program may take its time to stop, and the held requests must not wait for that.
+  // A stop signal arrived during the drain. The program may be slow to stop, so let it serve the held requests.
   return to({ ...state, step: { name: 'running' }, previous: undefined }, { type: 'serve', run: state.run.id });
 }
 
@@ -155,6 +178,7 @@ function onStopped(state: SupervisorState, nowMs: number, id: number): Transitio
   return state.stop === undefined ? startRun(state, nowMs) : close(state, 'stopped', state.run.ending ?? { status: 0 });
 }
 
+/** Records the new process's tokens. Without a port, there is no readiness check, so the proof begins immediately. */
 function onStarted(state: SupervisorState, nowMs: number, tokens: readonly Token[]): Transition {
   const reported = state.purpose === 'first' ? versionsOf(tokens) : state.reported;
   const next = { ...state, run: { ...state.run, tokens }, reported };
@@ -177,6 +201,11 @@ function onPortTaken(state: SupervisorState, nowMs: number): Transition {
   return close(state, state.purpose === 'first' ? 'crashed' : 'lost', { code: 'run_backend_taken' });
 }
 
+/**
+ * Handles the exit of a process. If the new process of a restart exits unasked, the supervisor rolls back, or closes
+ * with the outcome `lost` if it cannot. An unrequested exit outside a restart is `stopped` after status 0 or SIGTERM,
+ * and `crashed` otherwise.
+ */
 function onExited(before: SupervisorState, nowMs: number, id: number, ending: Ending): Transition {
   if (id === before.standby?.id) return dropStandby({ ...before, standby: { ...before.standby, ending } }, nowMs);
   if (id !== before.run.id) return to(before);
@@ -190,6 +219,7 @@ function onExited(before: SupervisorState, nowMs: number, id: number, ending: En
   return goBack(state, nowMs, { kind: 'failed', detail: ending.status });
 }
 
+/** Forwards a signal. A stop signal also ends a side-by-side restart in favor of the process that has the traffic. */
 function onSignaled(state: SupervisorState, nowMs: number, event: SupervisorEvent & { type: 'signaled' }): Transition {
   const { signal, isStop = STOP_SIGNALS.includes(signal), isFinal = signal === 'SIGTERM' } = event;
   const { run, standby, missedSignals, stop } = state;
@@ -201,7 +231,8 @@ function onSignaled(state: SupervisorState, nowMs: number, event: SupervisorEven
   }
   if (standby === undefined) return to(state, forwardTo(run));
   if (hasTraffic(state)) return to(state, forwardTo(run), forwardTo(standby));
-  // A process that is still starting may have no handler yet, and may have read its configuration before a reload.
+  // Defer the signal for the new process, which may have no handler yet. It still needs the signal later, because it
+  // may have read its configuration before a reload.
   return to({ ...state, missedSignals: [...new Set([...missedSignals, signal])] }, forwardTo(standby));
 }
 
@@ -210,7 +241,10 @@ function close(state: SupervisorState, outcome: Outcome, exit: Exit): Transition
   return to({ ...state, step: { name: 'closing', outcome, exit } }, { type: 'close', isOrderly });
 }
 
-/** Claims end with the wrapper, so the agent must see the outcome before the exit. */
+/**
+ * Handles an event in the steps `closing` and `closed`. Claims disappear when the wrapper exits, so the wrapper of a
+ * daemon waits up to `AGENT_WAIT_MS` for the agent to record the outcome.
+ */
 function superviseExit(
   state: SupervisorState,
   step: SupervisorState['step'] & { name: 'closing' | 'closed' },
@@ -219,13 +253,13 @@ function superviseExit(
 ): Transition {
   const exit: SupervisorAction = { type: 'exit', exit: step.exit };
   if (event.type === 'signaled') {
-    // systemd signals the program too, whose exit can be noticed first.
+    // systemd signals the program too, so the wrapper can notice the program's exit before its own stop signal.
     const isStop = event.isFinal === true || STOP_SIGNALS.includes(event.signal);
     const outcome = isStop && step.outcome === 'crashed' ? 'stopped' : step.outcome;
     return to({ ...state, step: { ...step, outcome } }, { type: 'signal', run: state.run.id, signal: event.signal });
   }
   if (event.type === 'closed') {
-    const closed: SupervisorState = { ...state, step: { ...step, name: 'closed', untilMs: nowMs + NOTE_MS } };
+    const closed: SupervisorState = { ...state, step: { ...step, name: 'closed', untilMs: nowMs + AGENT_WAIT_MS } };
     return to(closed, takesTurns(state) ? { type: 'ask_agent' } : exit);
   }
   if (step.name === 'closing') return to(state);

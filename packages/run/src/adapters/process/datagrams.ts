@@ -1,12 +1,15 @@
-/** Unix datagram sockets, which Node lacks. Layouts are those of Linux on x64 and arm64. */
+/**
+ * Implements Unix datagram sockets through libc, because Node lacks them. Rollcall needs them for systemd's `sd_notify`
+ * protocol. The constants and struct layouts are those of Linux on x64 and arm64.
+ */
 import { closeSync } from 'node:fs';
 import { libc } from '../system/libc.ts';
 
 export interface Datagram {
   readonly text: string;
-  /** As the kernel reports it. */
+  /** The sender's credentials, as the kernel reports them. */
   readonly sender: { readonly pid: number; readonly uid: number };
-  /** Open descriptors that came with it. The receiver must close them. */
+  /** The open file descriptors that arrived with the message. The receiver must close them. */
   readonly files: readonly number[];
 }
 
@@ -20,13 +23,18 @@ const SCM_RIGHTS = 1;
 const MSG_CMSG_CLOEXEC = 0x40000000;
 const PATH_BYTES = 108;
 const MESSAGE_BYTES = 4_096;
-/** The sizes of `msghdr` followed by one `iovec`, of `cmsghdr`, and of the control message with the sender. */
+/** The size of a `msghdr` followed by one `iovec`. */
 const HEADER_BYTES = 72;
+/** The size of a `cmsghdr`. */
 const CONTROL_HEADER_BYTES = 16;
+/** The size of the control message that contains the sender's credentials. */
 const SENDER_BYTES = 32;
 const MAX_FILES = 253;
 
-/** Returns a socket that never blocks, or `undefined` if it cannot bind the path. `@NAME` is in the abstract namespace. */
+/**
+ * Returns the descriptor of a nonblocking socket that is bound to `path`, or `undefined` if it cannot be created or
+ * bound. A path of the form `@NAME` is in the abstract namespace.
+ */
 export function bindDatagrams(path: string): number | undefined {
   const address = addressOf(path);
   const fd = libc().socket(AF_UNIX, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -40,12 +48,12 @@ export function bindDatagrams(path: string): number | undefined {
   return undefined;
 }
 
-/** Returns `undefined` if none is waiting. */
+/** Returns the next datagram, cut off at 4,096 bytes, or `undefined` if none is waiting or the call fails. */
 export function receiveDatagram(fd: number): Datagram | undefined {
   const { header, data, control } = layOut(0, MESSAGE_BYTES, SENDER_BYTES + CONTROL_HEADER_BYTES + 4 * MAX_FILES);
   const length = Number(libc().recvmsg(fd, header, MSG_CMSG_CLOEXEC));
   if (length < 0) return undefined;
-  // The sender comes first. Without descriptors, the rest stays zero.
+  // The sender's credentials come first. If no descriptors follow, the rest of the buffer stays zero.
   const fileBytes = Math.max(0, control.readUInt32LE(SENDER_BYTES) - CONTROL_HEADER_BYTES);
   const first = SENDER_BYTES + CONTROL_HEADER_BYTES;
   return {
@@ -55,7 +63,10 @@ export function receiveDatagram(fd: number): Datagram | undefined {
   };
 }
 
-/** Never waits, so the message is lost if the receiver is gone or its queue is full. */
+/**
+ * Sends `text` and the file descriptors `files` to the socket at `path`, and ignores errors. With a socket from
+ * `bindDatagrams` it never waits, so the message is lost if the receiver is gone or its queue is full.
+ */
 export function sendDatagram(fd: number, path: string, text: string, files: readonly number[] = []): void {
   const address = addressOf(path);
   const controlBytes = files.length === 0 ? 0 : CONTROL_HEADER_BYTES + 4 * files.length;
@@ -71,7 +82,7 @@ export function sendDatagram(fd: number, path: string, text: string, files: read
   libc().sendmsg(fd, header, 0);
 }
 
-/** Does nothing outside a unit with `Type=notify`. */
+/** Sends an `sd_notify` message. Does nothing without `NOTIFY_SOCKET`, which systemd sets for `Type=notify`. */
 export function notifySystemd(text: string): void {
   const path = process.env['NOTIFY_SOCKET'];
   if (path === undefined) return;
@@ -84,7 +95,10 @@ function addressOf(path: string): Buffer {
   return Buffer.concat([Buffer.from([AF_UNIX, 0]), Buffer.from(path.replace(/^@/, '\0'))]);
 }
 
-/** One buffer has the `msghdr` and all that it points to, so that no part is collected before the call. */
+/**
+ * Builds a `msghdr`, and returns it with views of its address, data and control areas. All of them share one buffer, so
+ * that no part is garbage-collected before the system call.
+ */
 function layOut(
   nameBytes: number,
   dataBytes: number,

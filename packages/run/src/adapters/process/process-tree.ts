@@ -1,4 +1,7 @@
-/** The wrapper's descendants and terminal. */
+/**
+ * Lets the wrapper (the `rollcall run` process) find and reap its descendants, inspect their terminal, and exit in the
+ * same way as its program. It reads `/proc` and calls libc, so it works only on Linux.
+ */
 import { readdirSync, readFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import type { Ending } from '../../supervisor/state.ts';
@@ -14,12 +17,15 @@ const WEXITED = 4;
 const WNOWAIT = 0x1000000;
 const PF_FORKNOEXEC = 0x40;
 
-/** Keeps the program's workers among the descendants when their parent ends. */
+/** Makes this process a subreaper, so that the program's workers remain its descendants when their parent exits. */
 export function adoptOrphans(): void {
   libc().prctl(PR_SET_CHILD_SUBREAPER, 1n);
 }
 
-/** Leaves `children` to Node, which needs their exit status. */
+/**
+ * Reaps adopted processes that have exited. It returns at the first exited process that is in `children`, because Node
+ * must reap those itself to learn their exit status.
+ */
 export function reapOrphans(children: readonly (number | undefined)[]): void {
   for (;;) {
     const info = Buffer.alloc(128);
@@ -31,8 +37,9 @@ export function reapOrphans(children: readonly (number | undefined)[]): void {
 }
 
 /**
- * Leaves out processes that began their own session, because they are meant to outlive the program. With `isRoot`, lists
- * only the descendants that it chooses, and theirs.
+ * Returns the ids of this process's live descendants, or an empty list if `/proc` is unusable. Omits processes in
+ * another session, because they are meant to outlive the program. With `isRoot`, lists only the descendants for which
+ * it returns true, and their descendants.
  */
 export function listDescendants(isRoot: (pid: number) => boolean = () => true): number[] {
   const tree = readTree();
@@ -41,35 +48,40 @@ export function listDescendants(isRoot: (pid: number) => boolean = () => true): 
   return found.filter(({ session, isZombie }) => session === tree.own.session && !isZombie).map(({ pid }) => pid);
 }
 
-/** The descendants in any session, apart from `programs` and theirs. `undefined` if /proc cannot tell. */
+/**
+ * Returns the ids of the live descendants in any session, except the children in `programs` and their descendants.
+ * Returns `undefined` if `/proc` is unusable.
+ */
 export function listOrphans(programs: readonly number[]): number[] | undefined {
   const tree = readTree();
   const found = tree?.withDescendants(tree.children.filter(({ pid }) => !programs.includes(pid)));
   return found?.filter(({ isZombie }) => !isZombie).map(({ pid }) => pid);
 }
 
+/** Returns whether the process exists and is not a zombie. */
 export function isRunning(pid: number): boolean {
   return readStat(pid)?.isZombie === false;
 }
 
-/** Whether the process still runs the program of its parent. */
+/** Returns whether the process was forked without a later `exec`, and so still runs its parent's program. */
 export function isForkOnly(pid: number): boolean {
   return readStat(pid)?.isForkOnly === true;
 }
 
-/** Whether the terminal sends Ctrl-C to this process too. */
+/** Returns whether the process is in its terminal's foreground process group, and so receives Ctrl-C directly. */
 export function isInForeground(pid: number): boolean {
   return readStat(pid)?.isInForeground === true;
 }
 
+/** Returns whether this process has a controlling terminal. */
 export function hasTerminal(): boolean {
   return readStat('self')?.hasTerminal === true;
 }
 
-/** Ends this process as the program ended. */
+/** Terminates this process in the same way as the program: by the same signal, or else with the same exit status. */
 export function exitAs({ status, signal }: Ending): never {
   if (signal !== undefined) {
-    // A core dump would contain the tokens, and replace that of the program.
+    // The wrapper's core dump would contain the tokens, and overwrite the program's core dump.
     libc().prctl(PR_SET_DUMPABLE, 0n);
     libc().signal(constants.signals[signal], SIG_DFL);
     process.kill(process.pid, signal);
@@ -93,9 +105,10 @@ interface Tree {
   withDescendants(roots: readonly Stat[]): Stat[];
 }
 
+/** Returns a snapshot of the process tree, or `undefined` if `/proc` is missing or belongs to another namespace. */
 function readTree(): Tree | undefined {
   const own = readStat('self');
-  // This /proc belongs to another namespace, where the same numbers mean other processes.
+  // In the `/proc` of another PID namespace, the same ids refer to other processes.
   if (own?.pid !== process.pid) return undefined;
   const all = (attempt(() => readdirSync('/proc')) ?? []).flatMap(
     (name) => (/^\d+$/.test(name) && readStat(Number(name))) || [],

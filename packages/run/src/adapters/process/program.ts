@@ -1,4 +1,10 @@
-/** The processes of the wrapped program. They stay in the wrapper's process group, so that the terminal and job control work. */
+/**
+ * Starts, signals and stops the processes of the program under the wrapper (the `rollcall run` process). They stay in
+ * the wrapper's process group, so that the terminal and job control work.
+ *
+ * A "run" is one start of the program, with its descendants. A "claim" is a file lock that the processes inherit, and
+ * that tells the agent which version of a secret they use. A "mark" identifies that version in their environment.
+ */
 
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -20,11 +26,11 @@ import { Survivors } from './survivors.ts';
 
 export interface Invocation {
   readonly command: RunPlan['command'];
-  /** Besides those of the wrapper and of the credentials. */
+  /** Environment variables in addition to the wrapper's own and those of the credentials. */
   readonly variables: Readonly<Record<string, string>>;
-  /** Without it, that of the previous process. */
+  /** The working directory. Defaults to that of the previous process. */
   readonly directory?: string | undefined;
-  /** The soft limit. */
+  /** The soft limit on open files. */
   readonly openFiles?: number | undefined;
 }
 
@@ -32,21 +38,28 @@ interface Started {
   readonly atMs: number;
   readonly credentials: readonly HeldCredential[];
   readonly marks: string | undefined;
-  /** Its descendants, as last seen. Once their parent has ended, the process tree no longer says whose they are. */
+  /**
+   * The run's processes when they were last listed. Once their parent has exited, the process tree no longer shows
+   * which run they belong to.
+   */
   family: ReadonlySet<number>;
-  /** `undefined` once it has ended. */
+  /** The id of the main process, or `undefined` once it has exited. */
   pid: number | undefined;
 }
 
 const POLL_MS = 20;
-/** A process this young may have started just after a signal to the whole unit. */
+/** A process that is younger than this may have started just after a signal to the whole unit, and missed it. */
 const YOUNG_MS = 250;
 
+/** Tracks the runs of one program. */
 export class Program {
-  /** By the supervisor's number. There are two while a new process starts beside the old one. */
+  /** The runs, by the supervisor's run id. There are two while a new process starts beside the old one. */
   readonly #runs = new Map<number, Started>();
-  /** Such as the logger of a start script that has replaced itself with `rollcall run`. */
-  readonly #strangers = new Set(listDescendants());
+  /**
+   * Descendants that are never stopped: those that cannot be signaled, and those that existed before the first run,
+   * such as the logger of a start script that has replaced itself with `rollcall run`.
+   */
+  readonly #ignoredPids = new Set(listDescendants());
   readonly #standIns: readonly StandIn[];
   #survivors: Survivors | undefined;
   #directory: string | undefined;
@@ -55,6 +68,11 @@ export class Program {
     this.#standIns = standIns;
   }
 
+  /**
+   * Spawns the program with the credentials in its environment, and lets it inherit their claims. Calls `onEnd` when
+   * the main process exits. As in a shell, the status is 127 if the program is not found, and 126 if it cannot be
+   * executed.
+   */
   start(
     run: number,
     { command, variables, directory, openFiles }: Invocation,
@@ -63,7 +81,7 @@ export class Program {
   ): void {
     for (const other of this.#runs.values()) this.#findFamily(other);
     const inherited = { ...withVersions(process.env, this.#standIns, credentials), ...variables };
-    // An operator may have declared the list since the wrapper started.
+    // An operator may have declared the secret as a list of keys since the wrapper started.
     const withListed = credentials.map((one) => (one.list ? keepListedKeys(one, inherited) : one));
     const env = { ...inherited, ...environmentOf(withListed, inherited[MARK_VARIABLE]) };
     const [file, ...args] = fillArguments(command, env);
@@ -88,17 +106,18 @@ export class Program {
     });
   }
 
-  /** `undefined` once it has ended. */
+  /** Returns the id of the run's main process, or `undefined` if the run is unknown or that process has exited. */
   pidOf(run: number): number | undefined {
     return this.#runs.get(run)?.pid;
   }
 
+  /** Sends a signal to the run's main process, if it is still running. Ignores errors. */
   signal(run: number, signal: Signal): void {
     const pid = this.pidOf(run);
     if (pid !== undefined) attempt(() => process.kill(pid, signal));
   }
 
-  /** The processes that a signal to the whole unit has reached, if it was sent just now. */
+  /** Returns the processes that a signal to the whole systemd unit has reached, assuming that it was sent just now. */
   listReachable(): ReadonlySet<number> {
     const runs = [...this.#runs.values()];
     const young = runs.filter(({ atMs }) => performance.now() - atMs < YOUNG_MS).map(({ pid }) => pid);
@@ -106,14 +125,18 @@ export class Program {
     return new Set(all.filter((pid) => !young.includes(pid)));
   }
 
+  /** Reaps orphans that have exited, and updates the claims of the processes that have outlived their run. */
   reapOrphans(): void {
     reapOrphans(this.#listPids());
     this.#survivors?.poll(this.#listPids());
   }
 
   /**
-   * Asks the process to end, and then treats what it has left by `rules`. Kills both after the timeout.
-   * `terminated` resolves to the processes that systemd has asked already.
+   * Stops a run, and resolves when that is done. Sends `signal` to the main process. Once that has exited, signals,
+   * kills or leaves the remaining processes, as `others` specifies. After `timeoutMs`, it sends SIGKILL instead.
+   * `terminated` resolves to the processes that systemd has already signaled, which are not asked to stop again.
+   *
+   * The run's claims are then released, except that with `leave`, `Survivors` keeps them for the remaining processes.
    */
   async stop(
     run: number,
@@ -131,11 +154,11 @@ export class Program {
       if (started.pid === undefined && others === 'leave') break;
       const left = started.pid === undefined ? this.#findFamily(started) : [started.pid];
       if (left.length === 0) break;
-      const isOver = performance.now() - startMs >= timeoutMs() || (started.pid === undefined && others === 'kill');
-      for (const pid of left.filter((one) => isOver || !asked.has(one))) {
+      const mustKill = performance.now() - startMs >= timeoutMs() || (started.pid === undefined && others === 'kill');
+      for (const pid of left.filter((one) => mustKill || !asked.has(one))) {
         asked.add(pid);
         // A process of another user cannot be stopped, and keeps its claim.
-        if (attempt(() => process.kill(pid, isOver ? 'SIGKILL' : signal)) === undefined) this.#strangers.add(pid);
+        if (attempt(() => process.kill(pid, mustKill ? 'SIGKILL' : signal)) === undefined) this.#ignoredPids.add(pid);
       }
       await sleep(POLL_MS);
     }
@@ -150,12 +173,15 @@ export class Program {
     return [...this.#runs.values()].flatMap(({ pid }) => pid ?? []);
   }
 
-  /** Whether every descendant of the wrapper belongs to this run. */
+  /** Returns whether this is the only run, so that every descendant of the wrapper belongs to it. */
   #isAlone(started: Started): boolean {
     return this.#survivors === undefined && [...this.#runs.values()].every((other) => other === started);
   }
 
-  /** Beside other processes, a process must be known as a descendant, or have the marks of this run's tokens. */
+  /**
+   * Returns the run's live processes, and remembers them. If the run is not the only one, a process counts only if it
+   * descends from a known process of the run, or has marks in its environment that only this run uses.
+   */
   #findFamily(started: Started): number[] {
     const others = [...this.#runs.values()].filter((other) => other !== started);
     const hasOwnMarks = others.every(({ marks }) => marks !== started.marks);
@@ -164,7 +190,7 @@ export class Program {
       pid === started.pid ||
       started.family.has(pid) ||
       (hasOwnMarks && readMarks(pid) === started.marks);
-    const family = listDescendants(isOwn).filter((pid) => !this.#strangers.has(pid));
+    const family = listDescendants(isOwn).filter((pid) => !this.#ignoredPids.has(pid));
     started.family = new Set(family);
     return family;
   }

@@ -1,4 +1,7 @@
-/** The system calls that Node lacks. Numbers and layouts are those of Linux on x64 and arm64. */
+/**
+ * Binds the system calls that Node lacks, through `node:ffi`, for `rollcall run` and the other users of this package.
+ * The constants and struct layouts are those of Linux on x64 and arm64.
+ */
 import { constants } from 'node:os';
 import { RollcallError } from '@rollcall/core/errors';
 
@@ -33,16 +36,16 @@ interface Libc {
   mmap(address: bigint, length: bigint, protection: number, flags: number, fd: number, offset: bigint): bigint;
   syscall(call: bigint, first: bigint, second: bigint | Buffer, third: bigint): bigint;
   addressOf(bytes: Buffer): bigint;
-  /** Not a copy. */
+  /** Returns a view of the memory at `address`, without copying it. */
   bufferAt(address: bigint, length: number): Buffer;
   readonly errno: Buffer;
 }
 
 let loaded: Libc | undefined;
-/** The callbacks of a library end when it is collected. */
+/** Keeps library handles referenced, because their callbacks stop working when they are garbage-collected. */
 const libraries: unknown[] = [];
 
-/** Throws `run_unsupported`. */
+/** Returns the bindings, and loads them on first use. Throws `run_unsupported` without Linux or `node:ffi`. */
 export function libc(): Libc {
   if (loaded !== undefined) return loaded;
   const ffi = process.platform === 'linux' ? loadQuietly() : undefined;
@@ -84,18 +87,24 @@ export function libc(): Libc {
   return loaded;
 }
 
-/** Such as `EPERM`. Call it right after the system call that has failed. */
+/** Returns the name of the current `errno`, such as `EPERM`. Call it directly after the system call that failed. */
 export function lastError(): string {
   const number = libc().errno.readInt32LE(0);
   return Object.entries(constants.errno).find(([, one]) => one === number)?.[0] ?? `error ${number}`;
 }
 
-/** With `--disable-sigusr1`, Node blocks that signal, also for a program that takes its place. */
+/**
+ * Unblocks all signals. With `--disable-sigusr1`, Node blocks SIGUSR1, and a program that replaces this process would
+ * inherit that mask.
+ */
 export function unblockSignals(): void {
   libc().sigprocmask(SIG_SETMASK, Buffer.alloc(128), 0n);
 }
 
-/** `process.on` knows only signals with a name, so this asks Node's event loop directly. It lasts until the exit. */
+/**
+ * Calls `handle` whenever one of the numbered signals arrives, until the process exits. Throws `run_unsupported`
+ * without `node:ffi`. It registers directly with libuv, because `process.on` supports only signals that have a name.
+ */
 export function onSignalNumbers(signals: readonly number[], handle: (signal: number) => void): void {
   const ffi = loadQuietly();
   if (ffi === undefined) throw new RollcallError('run_unsupported');
@@ -107,7 +116,7 @@ export function onSignalNumbers(signals: readonly number[], handle: (signal: num
     uv_signal_start: { arguments: ['pointer', 'pointer', 'int32'], return: 'int32' },
   });
   libraries.push(lib);
-  // A callback must not throw, so the work happens outside it.
+  // A native callback must not throw, so `handle` runs outside it.
   const callback = lib.registerCallback({ arguments: ['pointer', 'int32'], return: 'void' }, (_, signal) => {
     setImmediate(handle, signal);
   });
@@ -118,7 +127,10 @@ export function onSignalNumbers(signals: readonly number[], handle: (signal: num
   }
 }
 
-/** Node warns that the module is experimental, and cron would mail that warning after each run. */
+/**
+ * Returns `node:ffi`, or `undefined` if this Node lacks it. Suppresses the warning that the module is experimental,
+ * which cron would mail after each run.
+ */
 function loadQuietly(): typeof import('node:ffi') | undefined {
   const emitWarning = process.emitWarning.bind(process);
   process.emitWarning = () => undefined;
@@ -139,6 +151,8 @@ export const F_OFD_GETLK = 36;
 export const F_OFD_SETLK = 37;
 export const F_DUPFD_CLOEXEC = 1_030;
 export const MFD_CLOEXEC = 1;
-/** Above the numbers that shell scripts choose, such as 9 and 200. */
+/**
+ * The lowest number for Rollcall's own file descriptors. It is above those that shell scripts use, such as 9 and 200.
+ */
 export const FIRST_OWN_FD = 300n;
 export const SIG_DFL = 0n;
