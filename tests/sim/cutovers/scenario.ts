@@ -1,7 +1,10 @@
 /**
- * A secret with the policy `--switch together`, whose servers accept one value. The hub or a host disappears during some steps of
- * the cutover or its rollback. Once the faults stop, the rotation must finish without an operator, and every process, file and
- * server must use the same version.
+ * The simulator's `cutovers` scenario. A cutover (the policy `--switch together`) switches all hosts to the new version
+ * at the same moment, for servers that accept only one value.
+ *
+ * The seed selects a plan (see `plan.ts`): a story, such as a leak or a rollback, and a fault that makes the hub or a
+ * host disappear during certain steps of the cutover or its rollback. Once the faults stop, the rotation must finish
+ * without an operator, and every process, file and server must use the same version.
  */
 import { GROWING_BATCH, shortestDeadlineMs } from '@rollcall/core/rotation';
 import { changePolicy } from '@rollcall/hub/internal/simulator';
@@ -33,10 +36,14 @@ interface Run {
   readonly site: CutoverSite;
   readonly plan: Plan;
   readonly verified: VerifiedCheck;
-  /** The planned steps in which the fault has yet to strike. */
+  /** The planned steps in which the fault has not yet occurred. */
   readonly pending: Set<Step>;
 }
 
+/**
+ * Runs the scenario for one seed. Rotates until the fault has occurred in every planned step, at most `MOST_ROTATIONS`
+ * times, and checks after each rotation that all participants converge.
+ */
 export function runCutovers(seed: string, initialHub: InitialHub): Promise<RunResult> {
   const dice = createDice(`${seed} cutovers`);
   const plan = drawPlan(seed, dice);
@@ -108,12 +115,17 @@ async function setUp({ world, hosts, instances, server }: CutoverSite): Promise<
   await runUntil(world, 'all hosts have the secret', () => hosts.every(({ name }) => hasConfirmed(name)));
 }
 
+/**
+ * Arranges for the planned fault to occur in each planned step, and chooses how the set command (the command that
+ * stores the new value on the server) misbehaves. Random faults can follow the last planned fault.
+ */
 function planFaults({ site, plan, pending }: Run): void {
   const { dice } = site.world;
   const weigh = (one: (typeof MISBEHAVIORS)[number]): number => (one === 'times out and takes effect late' ? 2 : 1);
   const drawn = Array.from({ length: dice.pick([0, 1, 2, 2]) }).flatMap(() => dice.weigh(MISBEHAVIORS, weigh) ?? []);
   const misbehaviors = dice.chance(0.3) ? (['works', ...drawn] as const) : drawn;
-  // A set command that fails would roll the cutover back before these steps.
+  // If the fault is planned for a later step, the set command misbehaves only after that fault. Otherwise its failure
+  // would roll the cutover back before that step.
   const lateStep = plan.steps.find((one) => one === 'switching' || one === 'verifying');
   if (lateStep === undefined) site.server?.misbehaviors.push(...misbehaviors);
   for (const planned of plan.steps)
@@ -124,7 +136,10 @@ function planFaults({ site, plan, pending }: Run): void {
     });
 }
 
-/** Starts a rotation, and plays the story until the planned faults have struck and the operator has nothing left to do. */
+/**
+ * Starts a rotation, and plays the story until the planned faults have occurred or the rotation has finished, and the
+ * operator has nothing left to do.
+ */
 async function rotate(run: Run): Promise<void> {
   const { site, plan, pending } = run;
   const { dice } = site.world;
@@ -132,7 +147,7 @@ async function rotate(run: Run): Promise<void> {
   breakNewVersion(site, plan.story);
   await waitUntil(site, 'the switch meets its faults', () => [...pending].every(isRollbackStep) || hasEnded(site));
   if (plan.story === 'an operator rolls back') {
-    // A rollback before the first change skips its steps.
+    // Wait for the first change, because an earlier rollback skips the steps in which the fault is planned.
     const isTooEarly = (): boolean => pending.size > 0 && [undefined, 'testing', 'preparing'].includes(site.step);
     await waitUntil(site, 'a host switches', () => !isTooEarly() || hasEnded(site));
     await runFor(site, dice.below(dice.pick([1_000, 40_000])), () => hasEnded(site));
@@ -167,7 +182,10 @@ function startRotation(site: CutoverSite, reason: 'planned' | 'leak'): Promise<v
   return repeatCommand(site, 'start a rotation', act, () => site.rotation?.id !== last);
 }
 
-/** The version stays broken for the rest of the run, because no operator repairs anything. */
+/**
+ * Makes programs or a server fail with the new version, if the story calls for that. The version stays broken for the
+ * rest of the run, because no operator repairs anything.
+ */
 function breakNewVersion(site: CutoverSite, story: Story): void {
   const { world, instances, server, rotation } = site;
   const { dice } = world;
@@ -187,7 +205,7 @@ async function rollBack({ site, verified }: Run): Promise<void> {
   await repeatCommand(site, 'roll back', act, () => isRollingBack(site));
 }
 
-/** Repeats the command until it `hasWorked`, because the hub may be down. */
+/** Repeats the command until `hasWorked` returns `true`, because the hub may be down. */
 function repeatCommand(
   site: CutoverSite,
   name: string,
@@ -205,7 +223,7 @@ function repeatCommand(
   });
 }
 
-/** Lets the time pass, but returns as soon as `isCutShort`. */
+/** Runs the simulation for `ms`, or until `isCutShort` returns `true`. */
 async function runFor({ world }: CutoverSite, ms: number, isCutShort: () => boolean): Promise<void> {
   const untilMs = world.scheduler.nowMs + ms;
   while (world.scheduler.nowMs < untilMs && !isCutShort()) await step(world, untilMs);
@@ -215,7 +233,7 @@ function hasEnded({ rotation }: CutoverSite): boolean {
   return rotation !== undefined && isOver(rotation);
 }
 
-/** A finished rollback counts too. */
+/** Whether the rotation is being rolled back, or has been rolled back. */
 function isRollingBack({ rotation }: CutoverSite): boolean {
   return ['reverting', 'withdrawing', 'rolled_back'].includes(rotation?.phase ?? '');
 }

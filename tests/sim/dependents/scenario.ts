@@ -1,6 +1,11 @@
 /**
- * The host that keeps a store, and a service or an issuer, is lost before or during a rotation. The operator confirms every
- * step that has no blocker. Sooner or later, a new host takes over.
+ * The simulator's `dependents` scenario: a host on which something depends is lost before or during a rotation. That
+ * host writes the secret to a store, such as a secret manager. It also runs either a service that checks the secret, or
+ * the issuer that creates the secret at a vendor.
+ *
+ * The operator confirms every step that has no blocker, and a new host eventually takes over. The hub must report the
+ * dependents that the rotation leaves behind (see `Naming` in `checks.ts`), and in the end the store must offer only
+ * the current version.
  */
 
 import { shortestDeadlineMs } from '@rollcall/core/rotation';
@@ -36,6 +41,7 @@ import { Naming, storeNeverGoesBack } from './checks.ts';
 import { Estate, POOL } from './estate.ts';
 import { tamper } from './tampering.ts';
 
+/** How the host is lost: it expires from its pool, an operator removes or evicts it, or its agent leaves. */
 const losses = ['expired', 'removed', 'evicted', 'left'] as const;
 export type Loss = (typeof losses)[number];
 
@@ -43,6 +49,10 @@ const POLL_MS = 10_000;
 const EXPIRE_AFTER_MS = 90_000;
 const PHASES = ['accept', 'switch', 'observe', 'disable', 'done'];
 
+/**
+ * Runs the scenario for one seed. Unless the script fixes them, the seed's number selects the kind of loss, and whether
+ * the secret has an issuer.
+ */
 export function runDependents(seed: string, initialHub: InitialHub, script: Script): Promise<RunResult> {
   const dice = createDice(`${seed} dependents`);
   const faults = { lost: dice.pick([0, 0.02]), late: dice.pick([0, 0.02]), faultPerStep: 0, slowMs: 100 };
@@ -50,7 +60,7 @@ export function runDependents(seed: string, initialHub: InitialHub, script: Scri
   const timing = { heartbeatMs: 10_000, hubTimerLateMs: 3_000, quietWindowMs: QUIET_MS };
   const world = new World(dice, withScript({ ...drawKnobs(dice), ...faults, ...timing }, script), initialHub);
   const { choices } = world.knobs;
-  // Consecutive seeds take the cases in turn, so that a short batch has them all.
+  // Consecutive seeds cycle through the cases, so that a short batch covers all of them.
   const estate = new Estate(world, choices.isIssued ?? Math.floor(Number(seed) / losses.length) % 2 === 1);
   const naming = new Naming(estate);
   // The other checks assume that only operators add and remove hosts.
@@ -85,7 +95,8 @@ async function play(estate: Estate, naming: Naming, loss: Loss): Promise<void> {
   else if (dice.chance(0.3)) world.hub.crash();
   isDue = true;
 
-  // Without its issuer, a rotation must not end, so it gets time to try.
+  // A rotation must not finish without its issuer. The new host sometimes arrives late, to give the rotation time to
+  // try.
   const successorAfter =
     choices.successorAfter ?? (vendor !== undefined || dice.chance(0.3) ? dice.pick([0, 70_000]) : 'the rotation');
   if (successorAfter !== 'the rotation') await pass(world, successorAfter);
@@ -103,6 +114,7 @@ async function play(estate: Estate, naming: Naming, loss: Loss): Promise<void> {
   } else if (first !== current && (choices.tampers ?? dice.chance(0.4))) await tamper(estate, first);
 }
 
+/** Starts the hub and a pool of three hosts, and creates the secret. Returns the machine that writes to the store. */
 async function setUp(estate: Estate): Promise<AgentMachine> {
   const { world, vendor, store } = estate;
   world.hub.start();
@@ -125,6 +137,10 @@ async function setUp(estate: Estate): Promise<AgentMachine> {
   return machines[2];
 }
 
+/**
+ * Performs one round of the operator: starts the rotation, or shows its status to `naming` and then resumes it or
+ * advances it if possible.
+ */
 async function operate(world: World, hub: Hub, naming: Naming, reason: 'planned' | 'leak'): Promise<void> {
   if (newestRotation(world) === undefined) {
     const deadlineMs = reason === 'leak' ? hub.clock.now() + 2 * shortestDeadlineMs(world.knobs.heartbeatMs) : null;
@@ -143,7 +159,11 @@ async function operate(world: World, hub: Hub, naming: Naming, reason: 'planned'
     await rotations.advance(hub, SECRET, rotation.phase, operator);
 }
 
-/** The service lives on if only its agent has died or stopped. In the other cases, someone has said that the machine is gone. */
+/**
+ * Takes the machine away as `loss` describes, and waits until the hub no longer lists it as active. Its service keeps
+ * running if the host merely expires, or only its agent stops. In the other cases, an operator or the agent has
+ * declared that the machine is gone, so it counts as terminated.
+ */
 async function lose({ world, vendor, terminated }: Estate, machine: AgentMachine, loss: Loss): Promise<void> {
   const { host } = machine;
   world.record(`${host} is lost: ${loss}`);
@@ -164,6 +184,7 @@ async function lose({ world, vendor, terminated }: Estate, machine: AgentMachine
   else if (loss === 'expired' && !machine.isUp) world.coverage.note('an agent died while its service lived');
 }
 
+/** Starts a new host that writes to the store, and makes it the issuer if the secret has one. */
 async function takeOver(estate: Estate, when: string): Promise<void> {
   const { world, vendor } = estate;
   const { host, tokensToSend } = estate.launch('keeper');

@@ -1,6 +1,9 @@
 /**
- * Rotations with hidden callers: undeclared jobs that keep sending a copy of the old token to the team's services. The operator learns
- * of them only from `rotation status`, and advances as soon as there are no blockers. No caller may be cut off unannounced.
+ * The simulator's `hidden-callers` scenario, and its variants `worst-case-callers` and `rare-callers`. A hidden caller
+ * is an undeclared job that keeps sending a copy of the old token to a service during a rotation.
+ *
+ * The operator learns of such callers only from `rotation status`, and advances as soon as there are no blockers. The
+ * run fails if the rotation cuts off a caller that the status did not list. Other scenarios reuse the exported helpers.
  */
 
 import { createSecret, type Hub, showRotation } from '@rollcall/hub/parts';
@@ -23,10 +26,11 @@ import { breakLink, scheduleFaults, scheduleMaintenance } from './restarts.ts';
 /** The second rotation starts with the counters and the disabled version of the first. */
 const ROTATIONS_PER_SEED = 2;
 const HOSTS = ['agent-1', 'agent-2'];
+/** The quiet window: the time for which the old version must be unused before it can be disabled. */
 export const WINDOW_MS = 120_000;
 const POLL_MS = 10_000;
 const RETRY_MS = 3_000;
-/** Time for maintenance, outages, the operator's fix and the final quiet window. */
+/** The limit for `runUntil`. It allows for maintenance, outages, the operator's fix and the final quiet window. */
 const LONGEST_ROTATION_MS = 15 * WINDOW_MS;
 
 interface HiddenCaller {
@@ -47,6 +51,7 @@ interface Options {
   readonly isWorstCase?: boolean;
 }
 
+/** Runs the scenario for one seed: two rotations in a row, each with its own hidden callers. */
 export function runHiddenCallers(
   seed: string,
   initialHub: InitialHub,
@@ -60,6 +65,7 @@ export function runHiddenCallers(
   });
 }
 
+/** Creates the world for two hosts and one shared token, without an attacker. `changes` overrides its settings. */
 export function createWorld(
   seed: string,
   initialHub: InitialHub,
@@ -77,7 +83,10 @@ export function createWorld(
   return new World(dice, withScript(knobs, script), initialHub, tokens);
 }
 
-/** Each host runs a service, except for `clients`. */
+/**
+ * Starts the hub and two hosts, and creates the token for the participants `usedBy`. Each host runs a service that
+ * checks the token, except those listed in `clients`. Returns once both hosts have received the token.
+ */
 export async function setUp(world: World, usedBy = ['all'], clients: readonly string[] = []): Promise<void> {
   const { dice, scheduler } = world;
   const machines = HOSTS.map((host) => world.addMachine(host, host));
@@ -96,6 +105,7 @@ export async function setUp(world: World, usedBy = ['all'], clients: readonly st
   await runUntil(world, 'all hosts have the token', () => machines.every((one) => one.tokensToSend.has(SECRET)));
 }
 
+/** Rotates away from version `from` with new hidden callers, and throws a `Violation` if one is cut off unannounced. */
 async function rotate(world: World, from: number, options: Options): Promise<void> {
   const { dice, scheduler, coverage } = world;
   const isDone = () => world.snapshot.tokenVersions.get(`${SECRET} ${from}`)?.state === 'disabled';
@@ -122,6 +132,7 @@ async function rotate(world: World, from: number, options: Options): Promise<voi
   coverage.note('a rotation finished');
 }
 
+/** Starts and returns a hidden caller, which calls one service at a fixed interval while version `from` is current. */
 function startCaller(world: World, from: number, index: number, { maxInterval, isWorstCase }: Options): HiddenCaller {
   const { dice, scheduler } = world;
   const { choices } = world.knobs;
@@ -162,7 +173,7 @@ function startCaller(world: World, from: number, index: number, { maxInterval, i
   return caller;
 }
 
-/** Regular traffic between hosts, which no service may ever refuse. */
+/** Makes one regular call between two random hosts with the caller's current token. Fails the run if it is refused. */
 export function callWithTokenFile(world: World): void {
   const machines = [...world.agents.values()];
   const source = world.dice.pick(machines);
@@ -171,6 +182,10 @@ export function callWithTokenFile(world: World): void {
     world.fail(new Violation('containment', `the service on ${target.name} refused ${source.name}`));
 }
 
+/**
+ * Performs one round of the operator: starts the rotation, or reads its status, arranges a fix for each caller that it
+ * lists, and advances if there are no blockers.
+ */
 async function operate(world: World, hub: Hub, from: number, callers: readonly HiddenCaller[]): Promise<void> {
   const command = (name: string, act: (hub: Hub) => Promise<unknown>) =>
     perform(world, { name, weight: () => 1, perform: (_world, current) => act(current) });
@@ -195,12 +210,16 @@ async function operate(world: World, hub: Hub, from: number, callers: readonly H
     command('token rotation advance', (current) => rotations.advance(current, SECRET, rotation.phase, operator));
 }
 
-/** Returns `undefined` if the rotation of this version is not the latest one. */
+/** Returns the phase of the rotation away from version `from`, or `undefined` if that is not the latest rotation. */
 function phaseOf({ snapshot }: World, from: number): string | undefined {
   const rotation = snapshot.tokenRotations.get(SECRET);
   return rotation?.from_version === from ? rotation.phase : undefined;
 }
 
+/**
+ * Runs the simulation until `isReached` returns `true`. Throws a `Violation` (`liveness`) that mentions `what` if that
+ * takes longer than `LONGEST_ROTATION_MS`.
+ */
 export async function runUntil(world: World, what: string, isReached: () => boolean): Promise<void> {
   const untilMs = world.scheduler.nowMs + LONGEST_ROTATION_MS;
   while (!isReached()) {

@@ -1,4 +1,10 @@
-/** What happens to the credential. Random faults and commands would rarely meet the phase in which they matter. */
+/**
+ * The episodes of the simulator's `issuers` scenario, which rotates a vendor's API key. The *issuer* is the agent
+ * component that creates and disables keys at the vendor, and another agent writes the key to a secret *store*.
+ *
+ * An episode is a short, fixed sequence of commands and faults, such as a leak while the vendor is down. Each run plays
+ * two. Episodes are needed because random faults and commands would rarely occur in the phase in which they matter.
+ */
 import { startRehearsal } from '@rollcall/hub/parts';
 import { injectFault } from '../acts/faults.ts';
 import { operator } from '../acts/operator.ts';
@@ -13,9 +19,12 @@ import { NOTICE_MS, type Work } from './schedules.ts';
 import { ISSUER_HOST, newestRotation, REHEARSAL, SECRET, type Site } from './site.ts';
 import { BY_HAND } from './vendor.ts';
 
-/** An episode does not wait longer for a phase, so the next one may meet what it leaves behind. */
+/**
+ * The longest that an episode waits for a phase. It then continues, so the next episode may find an unfinished
+ * rotation.
+ */
 const PATIENCE_MS = 150_000;
-/** Until the hub counts an idle issuer as silent. */
+/** The time after which the hub considers an idle issuer silent. */
 const SILENCE_MS = 240_000;
 const PHASES = ['planned', 'accept', 'switch', 'observe', 'disable'];
 
@@ -29,7 +38,10 @@ const SKIPPED_FAULTS = [
   'the hub is restored from a backup',
 ];
 
-/** Runs for `ms`, or until the goal is reached. Ends outside a transaction, so that the database can be copied. */
+/**
+ * Runs the simulation with random faults for `ms`, or until `isReached` returns `true`, and returns its last result.
+ * Continues until no transaction is open, so that the database can be copied.
+ */
 export async function pass(world: World, ms: number, isReached = (): boolean => false): Promise<boolean> {
   const { scheduler, dice, knobs } = world;
   const untilMs = scheduler.nowMs + ms;
@@ -41,10 +53,12 @@ export async function pass(world: World, ms: number, isReached = (): boolean => 
   return isReached();
 }
 
+/** Whether no rotation is running, and no scheduled run is pending. */
 export function isIdle({ world, schedules }: Site): boolean {
   return runningOf(world.snapshot, SECRET) === undefined && !schedules.isWaiting;
 }
 
+/** Plays one episode, and then waits up to `PATIENCE_MS` for the site to become idle. */
 export async function play(site: Site, episode: Episode): Promise<void> {
   site.world.record(`episode: ${episode.name}`);
   await episode(site);
@@ -52,6 +66,7 @@ export async function play(site: Site, episode: Episode): Promise<void> {
   await pass(site.world, PATIENCE_MS, () => isIdle(site));
 }
 
+/** Picks one of `phases`, waits up to `PATIENCE_MS` for the rotation to reach it, and then up to 8 seconds more. */
 async function reachOneOf(world: World, phases: readonly string[]): Promise<void> {
   const phase = world.dice.pick(phases);
   await pass(world, PATIENCE_MS, () => newestRotation(world)?.phase === phase);
@@ -66,18 +81,21 @@ function schedule({ world, schedules }: Site, work: Work): void {
   command(world, `schedule a ${work}`, (hub) => schedules.set(hub, work));
 }
 
+/** Starts a rotation, and rolls it back in a random phase before `disable`. */
 export async function rollback({ world }: Site): Promise<void> {
   start(world, 'planned');
   await reachOneOf(world, PHASES.slice(0, -1));
   command(world, 'rotation rollback', (hub) => rotations.rollBack(hub, SECRET, 'it was too early', operator));
 }
 
+/** Reports a leak at the start of a long outage of the vendor, during which no new key can be created. */
 export async function leakWhileVendorIsDown({ world, vendor }: Site): Promise<void> {
   const forMs = world.knobs.choices.outageOf ? PATIENCE_MS : world.dice.between(90_000, PATIENCE_MS);
   vendor.api.downUntilMs = world.scheduler.nowMs + forMs;
   start(world, 'leak');
 }
 
+/** Reports a leak in a random phase of a planned rotation or a rehearsal. */
 export async function leakDuringRun({ world }: Site): Promise<void> {
   if (world.dice.chance(0.3)) rehearse(world);
   else start(world, 'planned');
@@ -85,6 +103,7 @@ export async function leakDuringRun({ world }: Site): Promise<void> {
   start(world, 'leak');
 }
 
+/** Takes the vendor or the store down during a rotation, and sometimes adds a schedule during the outage. */
 export async function outage(site: Site): Promise<void> {
   const { world, store } = site;
   start(world, 'planned');
@@ -97,6 +116,10 @@ export async function outage(site: Site): Promise<void> {
     schedule(site, world.knobs.choices.work ?? 'rehearsal');
 }
 
+/**
+ * Cuts the power of the issuer's host as soon as the vendor has created the new key. Sometimes the vendor also has a
+ * key that was created by hand.
+ */
 export async function powerCutDuringCreate({ world, vendor }: Site): Promise<void> {
   if (vendor.canList && vendor.hasRoom && (world.knobs.choices.hasStrayKey ?? world.dice.chance(0.5)))
     vendor.add(BY_HAND);
@@ -107,12 +130,14 @@ export async function powerCutDuringCreate({ world, vendor }: Site): Promise<voi
   world.agents.get(ISSUER_HOST)?.cutPower();
 }
 
+/** Schedules a rotation and then starts a rehearsal, so that the rotation can become due during the rehearsal. */
 export async function scheduleDuringRehearsal(site: Site): Promise<void> {
   schedule(site, 'rotation');
   await pass(site.world, site.world.dice.below(40_000));
   rehearse(site.world);
 }
 
+/** Stops the issuer's agent, and lets a scheduled rotation or rehearsal become due before that agent may return. */
 export async function scheduleWithoutIssuer(site: Site): Promise<void> {
   const { world } = site;
   const machine = world.agents.get(ISSUER_HOST) as AgentMachine;
@@ -124,6 +149,10 @@ export async function scheduleWithoutIssuer(site: Site): Promise<void> {
   machine.isGone = false;
 }
 
+/**
+ * Backs up the hub before or during a rotation, and restores it at a later phase, sometimes of the next rotation. In
+ * half of the cases, the hub also loses its trust record, which otherwise remembers revocations across a restore.
+ */
 export async function restoreOfHub({ world }: Site): Promise<void> {
   const { dice } = world;
   const { steps } = world.knobs.choices;

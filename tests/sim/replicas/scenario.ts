@@ -1,4 +1,8 @@
-/** Two replicas serve a fleet from one database, while one or both fail. Seeds take turns among the subjects. */
+/**
+ * The simulator's `replicas` scenario: two hub processes serve a fleet from one database, while one or both fail. Each
+ * run exercises one *subject*, and consecutive seeds cycle through them: the master key, shared tokens, the hosts'
+ * leases, a database failover, and certificates.
+ */
 
 import { actAsAttacker } from '../acts/attacker.ts';
 import { beginCalls } from '../acts/callers.ts';
@@ -28,17 +32,21 @@ import { ReplicaFaults } from './faults.ts';
 const subjects = ['master', 'tokens', 'leases', 'failover', 'certificates'] as const;
 export type Subject = (typeof subjects)[number];
 
+/** What the cues of this scenario's scripts act on. */
 export interface Stage {
   readonly world: World;
   readonly faults: ReplicaFaults;
 }
 
 const FAULTY_MS = 120_000;
-/** The time of a script counts as faulty, but the random actors always get this much. */
+/** A script's time counts toward `FAULTY_MS`, but the random operators and faults always run for at least this long. */
 const LEAST_FAULTY_MS = 30_000;
 const CLOCKS_APART_MS = 120_000;
 
-/** `ReplicaFaults` replaces the faults of the hub. The others take back what a host has confirmed. */
+/**
+ * The general faults that this scenario omits. `ReplicaFaults` replaces those of the hub, and the others would undo
+ * what a host has already confirmed.
+ */
 const SKIPPED_FAULTS = [
   'the hub is killed',
   'the disk of the hub is full',
@@ -53,6 +61,10 @@ const SKIPPED_FAULTS = [
   'a host goes back to an earlier disk',
 ];
 
+/**
+ * Runs the scenario for one seed. After the faults, both replicas must be running, and the hosts must converge, except
+ * with the subject `certificates`.
+ */
 export function runReplicas(seed: string, initialHub: InitialHub, script: Script<Stage>): Promise<RunResult> {
   const dice = createDice(`${seed} replicas`);
   const subject = script.choices?.subject ?? subjects[Number(seed) % subjects.length] ?? 'master';
@@ -91,7 +103,8 @@ export function runReplicas(seed: string, initialHub: InitialHub, script: Script
     await runFor(2 * SETTLED_MS);
     if (world.replicas.some(({ hub }) => hub === undefined))
       throw new Violation('liveness', 'a replica does not start');
-    // A failed request for a certificate is repeated after up to 10 minutes, which would take too many steps.
+    // Skip convergence with certificates. An agent retries a failed request for a certificate after up to 10 minutes,
+    // which would take too many steps.
     if (certificates === undefined) await converge(world);
   });
 }
@@ -127,7 +140,10 @@ function addSecondReplica(world: World): void {
   second.start();
 }
 
-/** Faults hit any await, and often the beginning of a phase. */
+/**
+ * Returns hooks that assert nothing, but inject faults into the replicas. A fault can occur after any step, and is much
+ * more likely at the start of a rotation's phase.
+ */
 function injecting(faults: ReplicaFaults): Check {
   let pending: string | undefined;
   return {
@@ -155,7 +171,7 @@ function startOperators(world: World): void {
   beginCalls(world, tokens);
 }
 
-/** A control plane that asks any replica. */
+/** Starts a simulated control plane that places work on hosts and reclaims their leases, through any replica. */
 function startCloud(world: World): void {
   const cloud = new Cloud(world, true);
   const anyHost = () => world.dice.pick([...world.agents.values()]).host;
@@ -167,13 +183,17 @@ function startCloud(world: World): void {
   );
 }
 
+/** Kills and restarts all agents, so that all hosts reconnect at once. */
 export function restartAgents(world: World): void {
   world.coverage.note('all hosts reconnected at once');
   for (const machine of world.agents.values()) machine.crash();
   supervise(world);
 }
 
-/** Continues after faults have stopped, because a replica may still be shutting down. */
+/**
+ * Restarts exited processes every three seconds. It continues after the faults have stopped, because a replica may
+ * still be shutting down then.
+ */
 function keepSupervising(world: World): void {
   supervise(world);
   world.scheduler.after(3_000, 'supervisor', () => keepSupervising(world));

@@ -33,7 +33,10 @@ export interface Process {
   /** The number by which the supervisor identifies this process. */
   readonly run: number;
   readonly tokens: readonly Token[];
-  /** The versions of `tokens`, in the encoding that claims use (see `holdingOfToken`). */
+  /**
+   * The versions of `tokens` as claims encode them. Each number also identifies a key's second version (see
+   * `holdingOf`).
+   */
   readonly versions: readonly number[];
   readonly defect: Defect | undefined;
   /**

@@ -1,4 +1,10 @@
-/** A healthy fleet rotates a shared token, and the database loses some of the steps. No other fault hides the result. */
+/**
+ * The simulator's scenarios `restores` and `lost-leak`. A healthy fleet rotates a shared token, and the hub's database
+ * then loses some of the rotation's steps, through a restore from a backup or an attacker who writes back an older row.
+ * The hosts must still converge. The scenarios inject no random faults, which could hide the result.
+ *
+ * A restore can keep or lose the trust record, the hub's file outside the database that remembers revocations.
+ */
 
 import { beginCalls } from '../acts/callers.ts';
 import { supervise } from '../acts/faults.ts';
@@ -19,6 +25,7 @@ import { TokenWorld } from '../token-world.ts';
 import { World } from '../world.ts';
 
 const SECRET = 'api';
+/** The time from the report of a leak to its deadline. */
 const LEAK_MS = 48_000;
 const CALM = { lost: 0, late: 0, slow: 0, attackerEveryMs: 0, hubTimerLateMs: 3_000, wrongClocks: false } as const;
 
@@ -42,6 +49,9 @@ const startAfterLeak: Act = {
     ),
 };
 
+/**
+ * Runs the scenario `restores` for one seed: performs some steps of a rotation, and then loses the steps that follow.
+ */
 export function runRestores(seed: string, initialHub: InitialHub, script: Script): Promise<RunResult> {
   return runHealthyFleet(seed, initialHub, { hasFiles: true, script }, async (world, tokens) => {
     const { steps, damage } = world.knobs.choices;
@@ -52,8 +62,9 @@ export function runRestores(seed: string, initialHub: InitialHub, script: Script
 }
 
 /**
- * A leak supersedes the rotation in the backup before any host has its new version. The restored hub then has only revoked
- * versions, and must rotate away from one that no listener has ever counted.
+ * Runs the scenario `lost-leak` for one seed. A leak supersedes the rotation in the backup before any host has received
+ * that rotation's new version. The restored hub then contains only revoked versions, and must rotate away from a
+ * version whose uses no listener has ever counted.
  */
 export function runLostLeak(seed: string, initialHub: InitialHub, script: Script): Promise<RunResult> {
   return runHealthyFleet(seed, initialHub, { hasFiles: false, script }, async (world, tokens) => {
@@ -70,6 +81,7 @@ export function runLostLeak(seed: string, initialHub: InitialHub, script: Script
   });
 }
 
+/** Sets up three hosts with callers, plays `story`, and checks that the hosts converge. */
 function runHealthyFleet(
   seed: string,
   initialHub: InitialHub,
@@ -99,6 +111,10 @@ function runHealthyFleet(
   });
 }
 
+/**
+ * Takes a backup, advances the rotation, and restores the backup, once or twice. After each restore, the hosts
+ * reconnect at random times while the operator already runs commands.
+ */
 async function loseSteps(world: World, tokens: TokenWorld): Promise<void> {
   const { dice, network, scheduler } = world;
   const { steps, damage } = world.knobs.choices;
@@ -124,24 +140,29 @@ async function loseSteps(world: World, tokens: TokenWorld): Promise<void> {
       actAsTokenOperator(world, tokens);
     }
   }
-  // A repair restarts the agent, and one that has not started yet would be exempt from convergence.
+  // Wait before and after repairing the listeners. A repair restarts the agent, and an agent that has not started yet
+  // would be exempt from convergence.
   await runFor(world, 1_000);
   for (const machine of world.agents.values()) repairListener(machine);
   supervise(world);
   await runFor(world, 1_000);
 }
 
+/** Advances the rotation, writes one host's earlier assignment back into the database, and advances once more. */
 async function replayAssignment(world: World, tokens: TokenWorld): Promise<void> {
   const row = world.dice.pick(select(world.hub.sqlite, 'assignments').filter(({ secret }) => secret === SECRET));
   await rotate(world, tokens, world.knobs.choices.steps?.lost ?? world.dice.pick([1, 1, 1, 3, 5]));
   await runFor(world, 6_000);
   replayRow(world, 'assignments', row);
-  // Usually before the host has reported that it is ahead.
+  // Make the hub evaluate the rotation now, which is usually before the host has reported that it is ahead.
   world.hub.hub?.nudgeRotation();
   await rotate(world, tokens, 1);
 }
 
-/** Continues until the hub has changed assignments `steps` times, or is stuck. */
+/**
+ * Starts or advances rotations until the hub has changed assignments `steps` times. Gives up on a step after 12
+ * attempts.
+ */
 async function rotate(world: World, tokens: TokenWorld, steps: number): Promise<void> {
   const revisions = (): string => [...world.snapshot.tokenAssignments.values()].map(({ revision }) => revision).join();
   for (let done = 0; done < steps; done += 1) {
@@ -154,7 +175,9 @@ async function rotate(world: World, tokens: TokenWorld, steps: number): Promise<
   }
 }
 
-/** Ends outside a transaction, so that the database can be copied or changed. */
+/**
+ * Runs the simulation for `ms`, and then until no transaction is open, so that the database can be copied or changed.
+ */
 async function runFor(world: World, ms: number): Promise<void> {
   const untilMs = world.scheduler.nowMs + ms;
   while (world.scheduler.nowMs < untilMs) await step(world, untilMs);

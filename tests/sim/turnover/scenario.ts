@@ -1,6 +1,11 @@
 /**
- * Rotates a token in an ephemeral pool whose hosts keep being replaced, while a hidden caller sends the old token to
- * any of them. Odd seeds partition the pool instead. Most hosts live for less than the quiet window.
+ * The simulator's `turnover` scenario, for an ephemeral pool: a group of hosts that join with a shared pool token, and
+ * expire when they stop sending heartbeats.
+ *
+ * Even seeds rotate a token while an autoscaler keeps replacing the hosts, and an undeclared caller keeps sending the
+ * old token. Most hosts live for less than the quiet window (the time for which the old token must be unused), but the
+ * rotation must still notice the caller, and finish without excluding a host. Odd seeds instead partition the pool or
+ * stop the hub, which must not make live hosts expire.
  */
 
 import { addPool, createSecret, expireSilentHosts, type Hub, issuePoolToken, showRotation } from '@rollcall/hub/parts';
@@ -25,6 +30,7 @@ const REPLACE_EVERY_MS = 25_000;
 const EXPIRE_AFTER_MS = 90_000;
 const POLL_MS = 5_000;
 
+/** Runs the scenario for one seed. Unless the script fixes the variant, the seed's number selects it. */
 export function runTurnover(seed: string, initialHub: InitialHub, script: Script): Promise<RunResult> {
   // Late timers would look like outages of the hub, during which no host expires.
   const world = createWorld(seed, initialHub, { hubTimerLateMs: 1_000 }, script);
@@ -39,8 +45,9 @@ export function runTurnover(seed: string, initialHub: InitialHub, script: Script
   });
 }
 
+/** Starts the pool's hosts, and replaces them on request. */
 class Autoscaler {
-  /** Oldest first. */
+  /** The pool's current machines, oldest first. */
   readonly machines: AgentMachine[] = [];
   readonly #world: World;
   #token: string | undefined;
@@ -49,7 +56,7 @@ class Autoscaler {
     this.#world = world;
   }
 
-  /** Those that the load balancer uses. */
+  /** The machines that have received the token, and to which the load balancer therefore sends requests. */
   get serving(): AgentMachine[] {
     return this.machines.filter(({ tokensToSend }) => tokensToSend.has(SECRET));
   }
@@ -68,6 +75,7 @@ class Autoscaler {
     await runUntil(world, 'all hosts serve', () => this.serving.length === HOSTS);
   }
 
+  /** Replaces the oldest machine with a new one. With `vanishes`, the old machine stops without telling the hub. */
   replaceOldest(vanishes: boolean): void {
     const oldest = this.machines.shift();
     if (vanishes) oldest?.crash();
@@ -90,7 +98,9 @@ class Autoscaler {
   }
 }
 
-/** `vanishing`: the share of hosts that are terminated without leaving. */
+/**
+ * Rotates the token while hosts are replaced. `vanishing` is the share of hosts that are terminated without leaving.
+ */
 async function rotate(world: World, pool: Autoscaler, vanishing: number): Promise<void> {
   const { dice, scheduler } = world;
   const oldToken = world.snapshot.tokenVersions.get(`${SECRET} 1`)?.text ?? '';
@@ -109,7 +119,8 @@ async function rotate(world: World, pool: Autoscaler, vanishing: number): Promis
       world.fail(new Violation('containment', `the service on ${target.name} refused ${source.name}`));
   });
 
-  // It calls the host that goes next, so that only handed-in evidence can reveal it.
+  // The hidden caller calls the host that is replaced next, so the hub can learn of the call only from the evidence
+  // that this host submits before it is gone.
   const fixedAtMs = scheduler.nowMs + dice.between(WINDOW_MS, 2 * WINDOW_MS);
   let lastUseMs = 0;
   every(WINDOW_MS / 2, 'a hidden caller', () => {
@@ -127,6 +138,11 @@ async function rotate(world: World, pool: Autoscaler, vanishing: number): Promis
   await runUntil(world, 'the rotation finishes under turnover', isDone);
 }
 
+/**
+ * Performs one round of the operator: starts the rotation, or advances it if there are no blockers. Fails the run if a
+ * host is excluded, or if `observe` has no blockers within a quiet window of `lastUseMs` and does not report vanished
+ * hosts.
+ */
 async function operate(world: World, hub: Hub, lastUseMs: number): Promise<void> {
   if (!world.snapshot.tokenRotations.has(SECRET)) {
     await rotations.start(
@@ -148,6 +164,10 @@ async function operate(world: World, hub: Hub, lastUseMs: number): Promise<void>
   await rotations.advance(hub, SECRET, rotation.phase, operator);
 }
 
+/**
+ * Checks that no live host expires while most of the pool is cut off or the hub is down. Then checks that a single
+ * silent host does expire, and can return.
+ */
 async function partition(world: World, { machines }: Autoscaler): Promise<void> {
   const { dice, network, scheduler, coverage } = world;
   const isRegistered = ({ host }: AgentMachine) => world.snapshot.hosts.get(host)?.status === 'active';

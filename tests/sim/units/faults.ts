@@ -1,4 +1,8 @@
-/** What goes wrong with units, their files and their hosts. */
+/**
+ * The faults of the simulator's `units` scenario, in which the agent restarts systemd units after it has changed their
+ * files. They affect a unit's program, file, front (the proxy that holds requests during a restart), agent or host, or
+ * the hub. Each fault is aimed at one instance, which is one service on one host.
+ */
 import { breakLink, restartAgent, restartHub } from '../hidden-callers/restarts.ts';
 import type { UnitHost } from './host.ts';
 import type { Instance } from './instance.ts';
@@ -7,12 +11,14 @@ import type { UnitSite } from './site.ts';
 import type { Defect } from './unit.ts';
 
 interface Fault {
-  /** By default, it can strike any instance. */
+  /** Whether a random fault of this kind can affect the instance. By default, it can affect any instance. */
   readonly appliesTo?: (instance: Instance) => boolean;
   readonly inject: (site: UnitSite, instance: Instance, lastsMs: number) => void;
 }
 
+/** Whether the agent manages the instance's file and restarts its unit. That is so if the service uses any secret. */
 const isConnected = ({ service }: Instance): boolean => service.secrets.length > 0;
+/** Whether the faults of a reload apply to the instance, which requires a front with `--listen`. */
 const isReloaded = ({ service }: Instance): boolean => service.front === 'listen';
 
 const faults = {
@@ -92,7 +98,10 @@ const faults = {
 export type FaultName = keyof typeof faults;
 export const faultNames = Object.keys(faults) as readonly FaultName[];
 
-/** Without a name, it picks one of the faults that can strike the instance. */
+/**
+ * Injects the named fault, or by default a random fault that applies to the instance. A fault that lasts receives a
+ * random duration. Does nothing once the faults have stopped.
+ */
 export function injectFault(site: UnitSite, instance: Instance, name: FaultName = drawFault(site, instance)): void {
   const { world } = site;
   if (world.faultsStopped) return;
@@ -102,25 +111,32 @@ export function injectFault(site: UnitSite, instance: Instance, name: FaultName 
   faults[name].inject(site, instance, lastsMs);
 }
 
-/** Removes what is wrong with the programs. A process that has started with a defect keeps it. */
+/**
+ * Removes the defects, broken edits, and reload and drain faults of all programs. A process that has already started
+ * with a defect keeps it.
+ */
 export function repairPrograms({ instances }: UnitSite): void {
   for (const instance of instances)
     Object.assign(instance, { defect: undefined, hasBrokenEdit: false, ignoresReload: false, drainFault: undefined });
 }
 
 function drawFault({ world }: UnitSite, instance: Instance): FaultName {
-  // A fault that needs a rare kind of instance gets more weight there.
+  // A fault that applies only to some instances has twice the weight on those, so that it is not too rare.
   const weigh = ({ appliesTo }: Fault): number => (appliesTo === undefined ? 1 : appliesTo(instance) ? 2 : 0);
   return world.dice.weigh(faultNames, (name) => weigh(faults[name])) as FaultName;
 }
 
+/**
+ * Picks a defect that Rollcall can detect in this unit. For example, a hang is visible only with a port or
+ * `Type=notify`.
+ */
 function drawDefect({ world }: UnitSite, { unit: { file }, service }: Instance): { readonly kind: Defect } {
   if (service.hasCheck && world.dice.chance(0.4)) return { kind: 'answers with errors' };
   const showsHang = file.port !== undefined || file.type === 'notify';
   return { kind: world.dice.pick(showsHang ? ['exits', 'crashes', 'hangs'] : ['exits', 'crashes']) };
 }
 
-/** Sets the field on this instance, or on all instances of its service. */
+/** Sets the field for `lastsMs`, at random either on this instance or on all instances of its service. */
 function setForAWhile<Field extends 'defect' | 'hasBrokenEdit' | 'ignoresReload' | 'drainFault'>(
   { world, instances }: UnitSite,
   instance: Instance,
@@ -138,7 +154,10 @@ function setForAWhile<Field extends 'defect' | 'hasBrokenEdit' | 'ignoresReload'
   });
 }
 
-/** Most awaits take no virtual time, so only a count of steps reaches each of them. */
+/**
+ * Kills the agent after a random number of steps, and starts it again within five seconds. It counts steps because most
+ * awaits take no virtual time, so a random delay could not hit each of them.
+ */
 function crashAfterSteps({ world, watchers }: UnitSite, { name, machine }: UnitHost): void {
   const { scheduler, dice } = world;
   const atStep = scheduler.steps + dice.below(dice.pick([20, 150]));
@@ -153,6 +172,10 @@ function crashAfterSteps({ world, watchers }: UnitSite, { name, machine }: UnitH
   watchers.add(watcher);
 }
 
+/**
+ * Turns the instance's host off for `offMs`, and boots it again. `at once` is a power loss, and `in order` is a
+ * shutdown that first stops the agent and the units.
+ */
 function reboot(site: UnitSite, instance: Instance, offMs: number, how: 'at once' | 'in order'): void {
   const { scheduler } = site.world;
   const { host } = instance;

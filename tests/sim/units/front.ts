@@ -1,6 +1,9 @@
 /**
- * A front beside a unit. It follows the real decisions of `follow-order.ts` in the same way as `adapters/divert/beside.ts`,
- * and replaces the sockets and probes with the state of the fake process.
+ * A simulated front: the proxy beside a systemd unit that holds requests while the unit's server restarts. The agent
+ * sends it an `Order`, an instruction that says which step of a restart is due, and the front answers with its state.
+ *
+ * It uses the real decisions of `follow-order.ts` in the same way as `adapters/divert/beside.ts`. Instead of sockets
+ * and probes, it reads the state of the simulated process. An *invocation* is systemd's id for one run of a unit.
  */
 
 import {
@@ -22,7 +25,7 @@ import type { FrontState, Order } from '@rollcall/run/internal/fronts';
 import type { World } from '../world.ts';
 import type { Unit } from './unit.ts';
 
-/** The flags `--hold`, `--hold --on-demand` and `--listen`. */
+/** The kinds of front, which correspond to the flags `--hold`, `--hold --on-demand` and `--listen`. */
 export type FrontKind = 'hold' | 'on demand' | 'listen';
 
 /** What happens to a request that arrives now. `direct`: the kernel passes it to the server's own port. */
@@ -32,30 +35,33 @@ export type Treatment = 'forwarded' | 'held' | 'direct' | 'refused';
 export const DEFAULT_HOLD_TIMEOUT_MS = 90_000;
 const LONGEST_REQUEST_MS = 4_000;
 const URGENT_DRAIN_MS = 2_000;
-/** While an order can lapse, the front looks at least this often. */
+/** While an instruction can expire, the front reevaluates its state at least this often. */
 const LOOK_MS = 2_000;
 
 export class FakeFront {
-  /** Differs between the runs of one front. */
+  /** The id of this run of the front. */
   readonly invocation: string;
-  /** When the requests that the front has forwarded are all answered. */
+  /** The time by which the server has answered all requests that the front has forwarded. */
   answeredAtMs = 0;
-  /** Since when it has been holding requests. */
+  /** When the front began to hold requests, or `undefined` if it is not holding any. */
   holdsSinceMs: number | undefined;
   readonly #world: World;
   readonly #server: Unit;
   readonly #kind: FrontKind;
   readonly #secret: string | undefined;
   readonly #holdTimeoutMs: number;
+  /** The agent's current instruction, when it last arrived (`atMs`), and when its step began (`sinceMs`). */
   #order: { readonly given: Order; readonly atMs: number; readonly sinceMs: number } | undefined;
+  /** When the agent last contacted the front. */
   #heardAtMs: number;
+  /** Whether this is a front on demand that has not yet probed the server. Until then, requests bypass it. */
   #isTrial: boolean;
   #hasEnded = false;
   #isServerGone = false;
   #isForwarding = false;
   #isProven = false;
   #served: Served | undefined;
-  /** A drain or a probe is in progress. */
+  /** Whether a drain or a probe is in progress. */
   #isBusy = false;
   #nextLookAtMs = Number.POSITIVE_INFINITY;
 
@@ -71,7 +77,7 @@ export class FakeFront {
     this.notice();
   }
 
-  /** A front on demand exits when it is no longer needed. */
+  /** Whether the front was killed or has exited. A front on demand exits when it is no longer needed. */
   get hasEnded(): boolean {
     const silentMs = this.#world.scheduler.nowMs - this.#heardAtMs;
     this.#hasEnded ||= this.#kind === 'on demand' && isSpent(this.#view().order, silentMs);
@@ -94,6 +100,9 @@ export class FakeFront {
     this.#hasEnded = true;
   }
 
+  /**
+   * Receives an instruction from the agent. Returns the front's state, or `undefined` if the front had already exited.
+   */
   follow(given: Order): FrontState | undefined {
     if (this.hasEnded) return undefined;
     const last = this.#order;
@@ -117,11 +126,12 @@ export class FakeFront {
     };
   }
 
-  /** The server or the order has changed, which the real front sees within 200 ms. */
+  /** Tells the front that the server or the instruction has changed. Like the real front, it reacts within 200 ms. */
   notice(): void {
     this.#lookIn(this.#world.dice.below(200));
   }
 
+  /** Schedules `#step` in `ms`, unless it is already scheduled by then. */
   #lookIn(ms: number): void {
     const { scheduler } = this.#world;
     const atMs = scheduler.nowMs + ms;
@@ -134,6 +144,7 @@ export class FakeFront {
     });
   }
 
+  /** Performs the action that the real `nextAction` chooses for the current state. */
   #step(): void {
     const { scheduler, dice } = this.#world;
     const view = this.#view();
@@ -154,10 +165,11 @@ export class FakeFront {
     else if ((view.order?.step ?? 'serve') !== 'serve') this.#lookIn(LOOK_MS);
   }
 
+  /** Simulates the probe of the server, after which the front forwards requests again. */
   #find(view: View): void {
     const told = toldVersion(view);
     const version = this.#secret === undefined ? undefined : this.#server.process?.versions.get(this.#secret);
-    // After a reload, only the new version counts.
+    // After a reload, keep waiting until the server uses the version that the agent has specified.
     if (this.#secret !== undefined && isReloading(view) && version !== told) {
       this.#lookIn(LOOK_MS);
       return;
@@ -181,6 +193,7 @@ export class FakeFront {
     });
   }
 
+  /** Returns the input for the real decisions, with the instruction adjusted for a silent agent, a stall or a trial. */
   #view(): View {
     const { nowMs } = this.#world.scheduler;
     const server = {

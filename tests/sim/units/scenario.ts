@@ -1,7 +1,10 @@
 /**
- * Connected units whose secrets rotate, with the agent's real restart engine and a fake systemd. Rollcall must keep to the
- * restart budget, and lose no request behind a front. Once the faults stop, every rotation must finish, every unit that
- * Rollcall has stopped must run again without an operator, and every program must use the current versions.
+ * The simulator's `units` scenario: secrets rotate for connected units, which are systemd services that the agent
+ * restarts after it has changed their files. The agent's restart engine is real, and systemd is simulated.
+ *
+ * Rollcall must respect the restart budget, and must lose no request behind a front (the proxy that holds requests
+ * during a restart). Once the faults stop, every rotation must finish, every unit that Rollcall has stopped must run
+ * again without an operator, and every program must use the current versions.
  */
 import { acceptUnverified, createSecret, showRotation } from '@rollcall/hub/parts';
 import { supervise } from '../acts/faults.ts';
@@ -21,11 +24,15 @@ import type { Instance } from './instance.ts';
 import { acceptRevertedFiles, isRotating, repairUnits, rotateOrRollBack } from './operator.ts';
 import { UnitSite } from './site.ts';
 
-/** Includes the time of a script. */
+/** The length of the period with faults, including the time that a script takes. */
 const FAULTY_MS = 200_000;
-/** The agent retries a restart after 1, 4 and 16 minutes, and nobody hurries it. */
+/**
+ * The time allowed for convergence. The agent retries a restart after 1, 4 and 16 minutes, and no operator speeds that
+ * up.
+ */
 const SETTLING_MS = 2_400_000;
 
+/** Runs the scenario for one seed: sets up the units, plays the script, rotates with faults, and then settles. */
 export function runConnectedUnits(seed: string, initialHub: InitialHub, script: Script<UnitSite>): Promise<RunResult> {
   const site = createSite(createDice(`${seed} units`), initialHub, script);
   return runIn(site.world, seed, async () => {
@@ -58,6 +65,7 @@ function createSite(dice: Dice, initialHub: InitialHub, script: Script): UnitSit
   return new UnitSite(world, secrets);
 }
 
+/** Creates the secrets, boots the hosts with version 1 already in their files, and then adds the hosts to the hub. */
 async function setUp(site: UnitSite): Promise<void> {
   const { world, hosts, secrets, services, instances } = site;
   for (const service of services) world.record(JSON.stringify(service));
@@ -97,7 +105,10 @@ async function rotateWithFaults(site: UnitSite, untilMs: number): Promise<void> 
   while (scheduler.nowMs < untilMs) await step(world, untilMs);
 }
 
-/** A fault at a random time rarely meets a restart, so each new restart slot attracts some. */
+/**
+ * Injects additional faults shortly after a host receives a restart slot, because a fault at a random time rarely
+ * coincides with a restart.
+ */
 function attractFaults(site: UnitSite, chance: number): void {
   const { dice, scheduler } = site.world;
   for (const { machine, instances } of site.hosts) {
@@ -112,6 +123,10 @@ function attractFaults(site: UnitSite, chance: number): void {
   }
 }
 
+/**
+ * Stops the faults, repairs the programs, and waits until all rotations have finished and all units are settled. Throws
+ * a `Violation` if that takes longer than `SETTLING_MS`.
+ */
 async function settle(site: UnitSite): Promise<void> {
   const { world, instances, secrets } = site;
   const { scheduler } = world;
@@ -133,13 +148,14 @@ async function settle(site: UnitSite): Promise<void> {
   world.coverage.note('all units use the current versions');
 }
 
-/** The unit serves requests with the current versions, and its next start would load them too. */
+/** Whether the unit serves requests with the current versions, and its next start would load them too. */
 function isSettled({ snapshot }: World, { unit, file, front }: Instance): boolean {
   if (!unit.isHealthy || unit.job !== undefined || ['held', 'refused'].includes(front?.treatment ?? '')) return false;
   const used = [...(unit.process?.versions ?? []), ...file.readVersions()];
   return used.every(([secret, version]) => snapshot.currentTokens.get(secret) === version);
 }
 
+/** Returns the violation for a run that has not converged, with each unit's state and each rotation's blockers. */
 async function explainStall(site: UnitSite): Promise<Violation> {
   const { world, instances, outages, secrets } = site;
   const lines = instances.map(

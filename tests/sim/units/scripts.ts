@@ -1,4 +1,11 @@
-/** The scripts of the scenario `units`. */
+/**
+ * The scripts of the simulator's `units` scenario, in which rotations restart systemd units. A script causes events
+ * that are rare in random runs. It fixes some settings (`knobs`) and `choices`, and then plays its `cues` in order. A
+ * cue repeats an action until an event has occurred or a condition is true.
+ *
+ * `app` is the service that uses the secret. `proxy` exists if the script specifies a `tie`, which is the systemd
+ * dependency of `proxy` on `app`.
+ */
 import type { Cue, Script } from '../scripts/script.ts';
 import { type FaultName, injectFault, repairPrograms } from './faults.ts';
 import type { Instance } from './instance.ts';
@@ -17,7 +24,7 @@ function rotate(reason: 'planned' | 'leak'): Cue<UnitSite> {
   };
 }
 
-/** Changes every instance of the service. */
+/** Returns a cue that sets these fields on every instance of the service. */
 function change(service: string, changes: Partial<Instance>): Cue<UnitSite> {
   return {
     act: ({ instances }) => {
@@ -30,7 +37,7 @@ function failWithNextVersion(kind: Defect): Cue<UnitSite> {
   return change('app', { defect: { kind, only: { secret: SECRET, version: 2 } } });
 }
 
-/** The fault strikes `app` on a host where Rollcall has stopped a unit. */
+/** Returns a cue that waits until Rollcall has stopped a unit, and then injects the fault into `app` on that host. */
 function duringRestart(name: FaultName): Cue<UnitSite> {
   const findTarget = ({ outages }: UnitSite): Instance | undefined => [...outages.open.values()][0]?.by;
   return {
@@ -40,6 +47,7 @@ function duringRestart(name: FaultName): Cue<UnitSite> {
   };
 }
 
+/** Returns a cue that injects the fault into the first instance, without waiting for a restart. */
 function atOnce(name: FaultName): Cue<UnitSite> {
   return { until: `fault: ${name}`, act: (site) => injectFault(site, site.instances[0] as Instance, name) };
 }
@@ -53,6 +61,7 @@ function wait(ms: number): readonly Cue<UnitSite>[] {
 }
 
 const repair: Cue<UnitSite> = { act: repairPrograms };
+/** Waits for the rotation to finish, while the operator regularly accepts reverted files and repairs units. */
 const finish: Cue<UnitSite> = {
   until: (site) => !isRotating(site, SECRET),
   act: (site) => {

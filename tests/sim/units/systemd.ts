@@ -1,6 +1,10 @@
 /**
- * The systemd of one host: a queue of jobs, their propagation to tied units, and the life of each unit's process.
- * It follows systemd 252, where a crash always stops the units with `BindsTo=`, and no later start brings them back.
+ * The simulated systemd of one host in the scenarios `units` and `cutovers`. It models the queue of jobs, their
+ * propagation to tied units, and the life cycle of each unit's process. A unit is *tied* to another unit, its *anchor*,
+ * if it has `Requires=`, `BindsTo=` or `PartOf=` for that unit.
+ *
+ * The model follows systemd 252, where a crash always stops the units that have `BindsTo=` for the crashed unit, and
+ * starting that unit again does not start them.
  */
 import type { World } from '../world.ts';
 import type { Cause, Job, Process, Unit } from './unit.ts';
@@ -10,7 +14,7 @@ export type Verb = Job['type'] | 'try-restart';
 export interface SystemdObserver {
   /** Called just before systemd signals the process. */
   onStopping(unit: Unit, process: Process, cause: Cause): void;
-  /** Any unit has changed its state, process or job. */
+  /** Called when any unit's state, process or job has changed. */
   onChange(): void;
 }
 
@@ -45,7 +49,10 @@ export class FakeSystemd {
     this.#changed();
   }
 
-  /** Models a timer that conflicts with `unit`: it begins when the unit's stop job has finished, and any start of the unit cancels it. */
+  /**
+   * Models a timer unit that conflicts with `unit`, and starts `unit` and `others` after `delayMs`. The delay begins
+   * when the unit's stop job has finished, and any start of the unit cancels the timer.
+   */
   startAfterStop(unit: Unit, others: readonly Unit[], delayMs: number): void {
     const { job, invocation } = unit;
     const isStillStopped = (): boolean => unit.invocation === invocation && unit.job === undefined;
@@ -59,6 +66,7 @@ export class FakeSystemd {
     waitForStop();
   }
 
+  /** Clears the unit's failure and its start limit, like `systemctl reset-failed`. */
   resetFailed(unit: Unit): void {
     if (unit.state === 'failed') unit.state = 'inactive';
     Object.assign(unit, { restarts: 0, startsAtMs: [], result: 'success', reloadResult: 'success' });
@@ -86,6 +94,10 @@ export class FakeSystemd {
     this.enqueue('start', [...this.units.values()], 'systemd');
   }
 
+  /**
+   * Queues a job for the unit. A stop or restart propagates to its tied units. A start or restart also starts its
+   * anchor, unless the tie is `PartOf=`.
+   */
   #install(verb: Verb, unit: Unit, cause: Cause): void {
     if (verb === 'try-restart' && !unit.isActiveOrActivating) return;
     const type = verb === 'try-restart' ? 'restart' : verb;
@@ -103,7 +115,7 @@ export class FakeSystemd {
     return file.tie && this.units.get(file.tie.to);
   }
 
-  /** A busy systemd can take seconds until it runs a job. */
+  /** Notifies the observer, and runs the next runnable job after a random delay. A busy systemd can take seconds. */
   #changed(): void {
     const { dice } = this.#world;
     this.#observer.onChange();
@@ -116,7 +128,9 @@ export class FakeSystemd {
     });
   }
 
-  /** `After=` makes a tied unit stop first, and start last. */
+  /**
+   * Whether the unit has a job that can run now. `After=` makes a tied unit stop before its anchor, and start after it.
+   */
   #isRunnable(unit: Unit): boolean {
     const { job, state } = unit;
     if (job === undefined || job.isRunning || state === 'deactivating') return false;
@@ -182,6 +196,9 @@ export class FakeSystemd {
     if (unit.job?.type === 'start') finishJob(unit);
   }
 
+  /**
+   * Handles the failure of the unit's process: stops the units with `BindsTo=`, and schedules any automatic restart.
+   */
   #fail(unit: Unit, result: string): void {
     const { restartAfterMs } = unit.file;
     this.#record(unit, `fails: ${result}`);
@@ -207,7 +224,7 @@ export class FakeSystemd {
     this.enqueue('restart', [unit], 'systemd');
   }
 
-  /** The units that require this one lose their start jobs, and stay down. */
+  /** Finishes a start job that has failed. The units that require this unit lose their start jobs, and stay down. */
   #failStart(unit: Unit): void {
     finishJob(unit);
     for (const tied of this.listTied(unit)) {
@@ -265,7 +282,7 @@ export class FakeSystemd {
     });
   }
 
-  /** A power loss cancels the timer. */
+  /** Calls `act` after `ms`, unless the host has lost power by then. */
   #after(ms: number, act: () => void): void {
     const { boots } = this;
     this.#world.scheduler.after(ms, 'systemd', () => (boots === this.boots ? act() : undefined));
