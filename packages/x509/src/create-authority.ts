@@ -1,4 +1,7 @@
-/** The certificate authorities of a trust domain. */
+/**
+ * Creates and loads certificate authorities (CAs) whose private key is in memory. Each belongs to one trust domain, the
+ * name that identifies the fleet in SPIFFE IDs. `intermediate.ts` builds Rollcall's root and intermediate on this.
+ */
 import { createPrivateKey, createPublicKey, type KeyObject } from 'node:crypto';
 import { equalBytes } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
@@ -22,7 +25,7 @@ import { backdated, wholeSeconds } from './validity.ts';
 /** Generates a P-256 or P-384 key pair. Injected, because only adapters and `main.ts` may generate keys. */
 export type KeyPairPort = () => { readonly publicKey: KeyObject; readonly privateKey: KeyObject };
 
-/** An authority as the issuing code sees it, without its private key. */
+/** What the code that issues certificates needs from a CA: its certificate and a signer, but not its private key. */
 export interface Issuer {
   readonly trustDomain: string;
   readonly certificate: ParsedCertificate;
@@ -61,7 +64,11 @@ export class Authority implements Issuer {
   }
 }
 
-/** Creates a root CA whose URI is the trust domain. Store its key durably before signing anything. */
+/**
+ * Generates a key pair, and returns a self-signed root CA whose URI is the trust domain's SPIFFE ID. Throws
+ * `unusable_subject_key` unless the key is P-256 or P-384, and `malformed_spiffe_id` for an invalid trust domain. Store
+ * the key durably before signing anything with it.
+ */
 export function createAuthority(request: {
   readonly trustDomain: string;
   readonly commonName: string;
@@ -95,7 +102,11 @@ export function createAuthority(request: {
   return assemble(certificateDer, keyPair.privateKey);
 }
 
-/** Loads a stored authority. Throws `unusable_authority` if the key does not match the certificate. */
+/**
+ * Returns the CA with this stored certificate and key. Throws `unusable_authority` if the key is unreadable or does not
+ * match the certificate, or if the certificate is not the CA of a trust domain. Errors from parsing the certificate,
+ * its SPIFFE ID or its key type pass through.
+ */
 export function restoreAuthority(stored: {
   readonly certificateDer: Uint8Array;
   readonly privateKeyPkcs8: Uint8Array;
@@ -103,7 +114,10 @@ export function restoreAuthority(stored: {
   return assemble(stored.certificateDer, importPrivateKey(stored.privateKeyPkcs8));
 }
 
-/** The SubjectPublicKeyInfo of a P-256 or P-384 key, or `unusable_subject_key`. */
+/**
+ * Returns the SubjectPublicKeyInfo of a key in DER. Throws `unusable_subject_key` unless it is a public P-256 or P-384
+ * key.
+ */
 export function exportSpki(publicKey: KeyObject | Uint8Array): Uint8Array {
   const key = publicKey instanceof Uint8Array ? importSpki(publicKey) : publicKey;
   const isSupported =
@@ -112,6 +126,7 @@ export function exportSpki(publicKey: KeyObject | Uint8Array): Uint8Array {
   return Uint8Array.from(key.export({ format: 'der', type: 'spki' }));
 }
 
+/** Returns an `Authority` after checking that the certificate is a trust domain's CA and matches the key. */
 function assemble(certificateDer: Uint8Array, privateKey: KeyObject): Authority {
   const certificate = parseCertificate(certificateDer);
   const { trustDomain } = parseSpiffeId(certificate.uris[0] ?? '');

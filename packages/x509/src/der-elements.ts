@@ -1,4 +1,7 @@
-/** Reads and writes single DER elements (X.690). Issuing uses these, because the ASN.1 library costs more than ECDSA. */
+/**
+ * Reads and writes single DER elements (X.690). The code that issues certificates uses these functions instead of the
+ * ASN.1 library, which takes longer than the ECDSA signature itself.
+ */
 
 export const tags = {
   boolean: 0x01,
@@ -11,12 +14,15 @@ export const tags = {
   generalizedTime: 0x18,
   sequence: 0x30,
   set: 0x31,
-  /** Add the number of the tag. */
+  /** The bases of context-specific tags, primitive (`implicit`) and `constructed`. Add the tag's number to them. */
   implicit: 0x80,
   constructed: 0xa0,
 } as const;
 
-/** The result is in Node's shared buffer pool. Copy it before it leaves this package. */
+/**
+ * Returns the element with this tag whose content is the concatenated `parts`. The result is in Node's shared buffer
+ * pool, so copy it before it leaves this package.
+ */
 export function element(tag: number, ...parts: readonly Uint8Array[]): Uint8Array {
   let length = 0;
   for (const part of parts) length += part.length;
@@ -33,17 +39,19 @@ export function element(tag: number, ...parts: readonly Uint8Array[]): Uint8Arra
   return bytes;
 }
 
+/** Returns a SEQUENCE of the encoded `parts`. */
 export function sequence(...parts: readonly Uint8Array[]): Uint8Array {
   return element(tags.sequence, ...parts);
 }
 
 const ZERO = Uint8Array.of(0);
 
+/** Returns a BIT STRING of whole bytes. */
 export function bitString(bytes: Uint8Array): Uint8Array {
   return element(tags.bitString, ZERO, bytes);
 }
 
-/** The shortest two's complement form of an unsigned big-endian number (§8.3). */
+/** Returns an INTEGER for an unsigned big-endian number, in the shortest two's complement form (X.690 §8.3). */
 export function unsignedInteger(bytes: Uint8Array): Uint8Array {
   const digits = bytes.subarray(bytes.findIndex((byte) => byte !== 0));
   return (digits[0] ?? 0) < 0x80 ? element(tags.integer, digits) : element(tags.integer, ZERO, digits);
@@ -51,7 +59,7 @@ export function unsignedInteger(bytes: Uint8Array): Uint8Array {
 
 const encodedOids = new Map<string, Uint8Array>();
 
-/** For constants only, because every result is cached. */
+/** Returns an OBJECT IDENTIFIER for its dotted form. Use it only for constants, because every result is cached. */
 export function oid(dotted: string): Uint8Array {
   const known = encodedOids.get(dotted);
   if (known !== undefined) return known;
@@ -66,7 +74,10 @@ export function oid(dotted: string): Uint8Array {
   return encoded;
 }
 
-/** RFC 5280 §4.1.2.5: two digits for the years 1950 to 2049, four for others. */
+/**
+ * Returns a UTCTime for the years 1950 to 2049, and a GeneralizedTime for other years (RFC 5280 §4.1.2.5). Milliseconds
+ * are dropped.
+ */
 export function time(ms: number): Uint8Array {
   const text = new Date(ms).toISOString().replaceAll(/[-T:]|\.\d+/g, '');
   const isShort = text >= '1950' && text < '2050';
@@ -74,14 +85,15 @@ export function time(ms: number): Uint8Array {
 }
 
 export interface Element {
-  /** Including tag and length. */
+  /** The whole element, including its tag and length. */
   readonly der: Uint8Array;
   readonly content: Uint8Array;
 }
 
 /**
- * Splits `bytes` into exactly the elements with these tags, each below 64 KiB. It does not descend into them, so nesting
- * costs nothing.
+ * Splits `bytes` into exactly one element for each tag in `expected`, and returns them. Throws the error from `refuse`:
+ * `not_der` for a wrong tag, an indefinite length, a truncated element or one of 64 KiB or more, and `not_canonical`
+ * for an overlong length field or trailing bytes. It does not parse the contents, so deep nesting costs nothing.
  */
 export function readElements<const Tags extends readonly number[]>(
   bytes: Uint8Array,
@@ -98,7 +110,7 @@ export function readElements<const Tags extends readonly number[]>(
     for (let index = 0; index < lengthBytes; index += 1) length = length * 256 + (bytes[at + 2 + index] ?? 0);
     at += 2 + lengthBytes + length;
     if (at > bytes.length) throw refuse('not_der');
-    // One length byte is for 128 and more, two are for 256 and more.
+    // DER requires the shortest form: one extra length byte only from 128, and two only from 256.
     if (length < lengthBytes * 0x80) throw refuse('not_canonical');
     return { der: bytes.subarray(start, at), content: bytes.subarray(at - length, at) };
   });

@@ -31,14 +31,14 @@ describe('signIntermediate', () => {
     expect(intermediate).toMatchObject({ isCa: true, pathLength: 0, notAfterMs: nowMs - 500 + 365 * dayMs });
   });
 
-  it('starts an hour early also under a new root, for hosts whose clocks are behind', () => {
+  it('is backdated by an hour even under a new root, for hosts whose clocks are behind', () => {
     const created = createRoot({ trustDomain, generateKeyPair, random, nowMs });
     expect(parseCertificate(signIntermediate(created, spkiDer, { random, nowMs })).notBeforeMs).toBe(
       nowMs - 500 - dayMs / 24,
     );
   });
 
-  it('ends with the root, and refuses if too little is left', () => {
+  it('expires with the root at the latest, and refuses if the root expires too soon', () => {
     const { notAfterMs } = root.certificate;
     const sign = (days: number) => signIntermediate(root, spkiDer, { random, nowMs: notAfterMs - days * dayMs });
     expect(parseCertificate(sign(7)).notAfterMs).toBe(notAfterMs);
@@ -79,7 +79,7 @@ describe('judgeIntermediate', () => {
     expect(judge(chain()).root.der).toEqual(root.certificateDer);
   });
 
-  it.each([true, false])('refuses name constraints at both levels, with the way out (critical: %s)', (critical) => {
+  it.each([true, false])('refuses name constraints at both levels, with a hint (critical: %s)', (critical) => {
     const add = [{ oid: '2.5.29.30', critical, value: Uint8Array.of(0x30, 0) }];
     const above = forged({ keys: generateKeyPair(), commonName: 'above', add });
     const details = { reason: 'unsupported_constraints', hint: expect.stringContaining('--new-root') };

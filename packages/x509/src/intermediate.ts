@@ -1,4 +1,8 @@
-/** The offline root signs an intermediate for a key of the hub. The hub verifies that intermediate before using it. */
+/**
+ * Implements Rollcall's two-level certificate authority. The root's key stays offline, in a root file. It signs an
+ * intermediate certificate for a key of the hub (the Rollcall server), which then issues the leaf certificates. The hub
+ * verifies an intermediate with `judgeIntermediate` before it uses it.
+ */
 import { encodeHex, equalBytes } from '@rollcall/core/bytes';
 import { RollcallError } from '@rollcall/core/errors';
 import { limits } from '@rollcall/core/limits';
@@ -31,6 +35,10 @@ interface Signing {
   readonly nowMs: number;
 }
 
+/**
+ * Returns a new self-signed root for the trust domain, with a unique name and the standard root lifetime. It is
+ * backdated as far as any certificate can be. Throws like `createAuthority`.
+ */
 export function createRoot(
   request: Signing & { readonly trustDomain: string; readonly generateKeyPair: KeyPairPort },
 ): Authority {
@@ -43,7 +51,11 @@ export function createRoot(
   });
 }
 
-/** Returns DER. The intermediate can sign only leaves, and never outlives the root. Throws `unusable_authority`. */
+/**
+ * Returns an intermediate certificate for the public key `spkiDer`, in DER. The intermediate can sign only leaves, and
+ * never outlives the root. Throws `unusable_authority` if the root lacks a key id, is not valid now, or expires too
+ * soon.
+ */
 export function signIntermediate(
   root: Issuer,
   spkiDer: Uint8Array,
@@ -55,7 +67,7 @@ export function signIntermediate(
     nowMs,
     lifetimeMs,
     minLifetimeMs: limits.intermediateMinLifetimeMs,
-    // No certificate starts before its issuer, and a host whose clock is behind needs one that starts early.
+    // A leaf cannot be valid before its issuer is, and a host whose clock is behind needs a backdated leaf.
     backdateMs: limits.certificateBackdateMaxMs,
   });
   return signCertificate(
@@ -78,7 +90,7 @@ export function signIntermediate(
   );
 }
 
-/** Some verifiers try only the first certificate with a matching name. */
+/** Returns a common name with a random suffix, because some verifiers try only the first CA with a matching name. */
 function uniqueName(role: string, random: Random): string {
   return `Rollcall ${role} ${encodeHex(random(4))}`;
 }
@@ -87,8 +99,10 @@ const CONSTRAINTS_HINT =
   'Sign the request again without constraints. If the root has constraints, use `rollcall authority sign REQUEST --new-root FILE --trust-domain DOMAIN`.';
 
 /**
- * Requires that hosts would accept leaves under `chain`: an intermediate for the key `spkiDer`, then its self-signed
- * root. Throws `authority_chain_invalid` with `details.reason`.
+ * Verifies that hosts would accept leaves that are issued under `chain`, and returns its two parsed certificates. The
+ * chain must consist of an intermediate for the key `spkiDer`, followed by its self-signed root. Both must be valid
+ * now, and the intermediate must neither outlive the root nor expire within `limits.intermediateMinLifetimeMs`.
+ * Otherwise throws `authority_chain_invalid` with `details.reason`.
  */
 export function judgeIntermediate(
   chain: readonly Uint8Array[],
@@ -117,12 +131,12 @@ export function judgeIntermediate(
   return { intermediate, root };
 }
 
-/** The offline file: the unencrypted key and the certificate of the root, in PEM. */
+/** Returns the content of the offline root file: the root's unencrypted private key and its certificate, in PEM. */
 export function encodeRootFile(root: Authority): string {
   return encodePem('PRIVATE KEY', root.privateKeyPkcs8) + root.certificatePem;
 }
 
-/** Throws `root_file_invalid`. */
+/** Returns the root in the text of a root file. Throws `root_file_invalid` with `details.reason` if it is unusable. */
 export function parseRootFile(text: string): Authority {
   const [certificateDer] = decodePem('CERTIFICATE', text);
   const [privateKeyPkcs8] = decodePem('PRIVATE KEY', text);

@@ -1,4 +1,7 @@
-/** Issues hub, listener and host certificates from fixed profiles. Callers cannot add extensions. */
+/**
+ * Issues leaf certificates, such as those of the hub (the Rollcall server), of hosts, and of their agents' HTTPS
+ * listeners. Each contains one SPIFFE ID. The set of extensions is fixed, so callers cannot add any.
+ */
 import type { KeyObject } from 'node:crypto';
 import { isIP } from 'node:net';
 import { encodeHex } from '@rollcall/core/bytes';
@@ -28,7 +31,7 @@ export interface CertificateRequest {
   readonly authority: Issuer;
   /** A P-256 or P-384 key, its SubjectPublicKeyInfo in DER, or a request whose key is already checked. */
   readonly subjectPublicKey: KeyObject | Uint8Array | VerifiedRequest;
-  /** Informational. Truncated to 64 characters. */
+  /** Informational only, because `uri` carries the identity. Truncated to 64 characters. */
   readonly commonName: string;
   /** A SPIFFE id with a path, in the authority's trust domain. */
   readonly uri: string;
@@ -39,7 +42,7 @@ export interface CertificateRequest {
   readonly lifetimeMs: number;
   /** The shortest acceptable lifetime if the issuer expires within `lifetimeMs`. */
   readonly minLifetimeMs?: number;
-  /** How far to backdate for a host whose clock is behind. The default is also the minimum. */
+  /** How far to backdate the certificate, for a host whose clock is behind. The default is also the minimum. */
   readonly backdateMs?: number;
   /** Called once, for the bytes of the serial. */
   readonly random: Random;
@@ -57,8 +60,11 @@ export interface IssuedCertificate {
 }
 
 /**
- * Issues a leaf. Throws `malformed_spiffe_id`, `malformed_certificate` (names), `unusable_subject_key`,
- * `unusable_authority`.
+ * Signs and returns a leaf certificate, which never outlives its issuer. Throws:
+ * - `malformed_spiffe_id` if `uri` is invalid, has no path, or is in another trust domain.
+ * - `malformed_certificate` for an invalid DNS name or IP address.
+ * - `unusable_subject_key` unless the key is P-256 or P-384.
+ * - `unusable_authority` if the issuer lacks a key id, is not valid now, or expires before the minimum lifetime.
  */
 export function issueCertificate(request: CertificateRequest): IssuedCertificate {
   const { signed, withSignature } = prepareLeaf(request);
@@ -69,12 +75,13 @@ interface AsyncRequest extends Omit<CertificateRequest, 'authority'> {
   readonly authority: Omit<Issuer, 'signer'> & { readonly signer: AsyncSigner };
 }
 
-/** Like `issueCertificate`. An invalid request never reaches the signer. */
+/** Like `issueCertificate`, but for a signer that may be remote. An invalid request never reaches the signer. */
 export async function issueCertificateAsync(request: AsyncRequest): Promise<IssuedCertificate> {
   const { signed, withSignature } = prepareLeaf(request);
   return withSignature(await request.authority.signer.sign(signed));
 }
 
+/** Validates the request, and returns the bytes to sign and the function that completes the certificate. */
 function prepareLeaf(request: AsyncRequest): Unsigned<IssuedCertificate> {
   const { authority } = request;
   const issuer = authority.certificate;
@@ -112,7 +119,7 @@ function prepareLeaf(request: AsyncRequest): Unsigned<IssuedCertificate> {
     get certificatePem() {
       return encodeCertificatePem(certificateDer);
     },
-    // As a peer sees it: DER drops leading zeros (X.690 §8.3.2).
+    // Report the serial as a peer sees it: DER drops leading zeros (X.690 §8.3.2).
     serial: encodeHex(serial).replace(/^(?:00)+/, ''),
     notBeforeMs,
     notAfterMs,
@@ -121,7 +128,7 @@ function prepareLeaf(request: AsyncRequest): Unsigned<IssuedCertificate> {
   return { signed, withSignature: (signature) => describe(withSignature(signature)) };
 }
 
-/** A leaf's id must be in the authority's trust domain and have a path. */
+/** Throws `malformed_spiffe_id` unless `uri` is a SPIFFE ID in the trust domain, and has a path. */
 function assertIdentity(uri: string, trustDomain: string): void {
   const id = parseSpiffeId(uri);
   if (id.trustDomain !== trustDomain || id.path === '') throw new RollcallError('malformed_spiffe_id');
@@ -130,7 +137,10 @@ function assertIdentity(uri: string, trustDomain: string): void {
 const DNS_LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 const DNS_NAME_CHARACTERS = 253;
 
-/** A plain host name (RFC 1123) in lowercase. Wildcards are rejected, because a certificate identifies one server. */
+/**
+ * Returns whether `name` is a plain host name (RFC 1123) in lowercase, and not an IP address. Wildcards are rejected,
+ * because a certificate identifies one server.
+ */
 export function isDnsName(name: string): boolean {
   const hasLabels = name.split('.').every((label) => DNS_LABEL.test(label));
   return hasLabels && name.length <= DNS_NAME_CHARACTERS && isIP(name) === 0;
@@ -142,7 +152,10 @@ function checkedDnsName(name: string): string {
   return lower;
 }
 
-/** The encoder requires canonical IPv6: no zone, dotted quad or uppercase (RFC 5952). */
+/**
+ * Returns the address in the canonical form that the encoder requires: IPv6 without a dotted quad or uppercase (RFC
+ * 5952). Throws `malformed_certificate` for an invalid address, or one with a zone.
+ */
 function canonicalAddress(address: string): string {
   const version = address.includes('%') ? 0 : isIP(address);
   if (version === 0) throw new RollcallError('malformed_certificate', { reason: 'ip_address' });

@@ -1,6 +1,7 @@
 /**
- * Parses a certificate strictly: it must re-encode to the same bytes. OpenSSL accepts much that X509-SVID forbids,
- * hides a second SAN extension and ignores trailing data.
+ * Parses X.509 certificates strictly: a certificate must re-encode to the same bytes. Rollcall does not rely on OpenSSL
+ * for this, because OpenSSL accepts much that the SPIFFE X509-SVID standard forbids, hides a second subject alternative
+ * name extension, and ignores trailing data. `verify-chain.ts` checks signatures.
  */
 import { createHash } from 'node:crypto';
 import { isIP } from 'node:net';
@@ -30,7 +31,7 @@ export interface ParsedCertificate {
   readonly issuerDer: Uint8Array;
   readonly subjectDer: Uint8Array;
   readonly notBeforeMs: number;
-  /** The last instant at which it is valid. */
+  /** The last instant at which the certificate is valid. */
   readonly notAfterMs: number;
   readonly uris: readonly string[];
   readonly dnsNames: readonly string[];
@@ -40,37 +41,45 @@ export interface ParsedCertificate {
   readonly keyUsage: ReadonlySet<KeyUsageName>;
   /** `serverAuth`, `clientAuth`, or the OID of any other purpose. */
   readonly extendedKeyUsage: readonly string[];
+  /** The names of the extensions that are marked as critical. */
   readonly critical: ReadonlySet<ExtensionName>;
   readonly subjectKeyId: Uint8Array | undefined;
   readonly authorityKeyId: Uint8Array | undefined;
   readonly spkiDer: Uint8Array;
   /** SHA-256 of the SubjectPublicKeyInfo, 32 raw bytes. */
   readonly spkiSha256: Uint8Array;
-  /** An OID. */
+  /** The OID of the signature algorithm. */
   readonly signatureAlgorithm: string;
 }
 
-/** Throws `malformed_certificate` with `details.reason`. Checks neither the signature nor expiry. */
+/**
+ * Returns the fields of a DER certificate, as a copy that the caller may keep. Throws `malformed_certificate` with
+ * `details.reason` if the certificate is too large, is malformed, or uses an unsupported feature. Checks neither the
+ * signature nor the expiry.
+ */
 export function parseCertificate(der: Uint8Array): ParsedCertificate {
   if (der.length > limits.certificateMaxBytes) throw malformed('too_large');
   try {
-    return structuredClone(readOnce(der));
+    return structuredClone(readCached(der));
   } catch (error) {
     // Drop the cause, because the ASN.1 parser's messages quote the input.
     throw error instanceof RollcallError ? error : malformed('not_der');
   }
 }
 
-/** SHA-256 of the SubjectPublicKeyInfo of a certificate: what a join token pins. */
+/**
+ * Returns the SHA-256 of a certificate's SubjectPublicKeyInfo, which is the value that a join token (with which a host
+ * registers) pins. Throws like `parseCertificate`.
+ */
 export function spkiSha256(der: Uint8Array): Uint8Array {
   return parseCertificate(der).spkiSha256;
 }
 
-/** Parsing takes milliseconds, and the few certificates of the authority come up again and again. */
+/** A cache of parsed certificates by digest. Parsing takes milliseconds, and the same few CA certificates recur. */
 const recent = new Map<string, ParsedCertificate>();
 const RECENT_CERTIFICATES = 16;
 
-function readOnce(der: Uint8Array): ParsedCertificate {
+function readCached(der: Uint8Array): ParsedCertificate {
   const key = createHash('sha256').update(der).digest('base64');
   const parsed = recent.get(key) ?? read(Uint8Array.from(der));
   if (recent.size >= RECENT_CERTIFICATES) recent.clear();
@@ -109,7 +118,10 @@ function read(der: Uint8Array): ParsedCertificate {
 
 const namesByOid = new Map(Object.entries(extensionOids).map(([name, oid]) => [oid, name as ExtensionName]));
 
-/** RFC 5280 §4.2: no extension twice; a critical one that is not understood makes the certificate unusable. */
+/**
+ * Returns the known extensions by name. Rejects a duplicate extension or an unknown critical one (RFC 5280 §4.2), and
+ * any extension in `CONSTRAINING`.
+ */
 function readExtensions(extensions: readonly Extension[]): ReadonlyMap<ExtensionName, Extension> {
   const seen = new Set<string>();
   const known = new Map<ExtensionName, Extension>();
@@ -124,7 +136,10 @@ function readExtensions(extensions: readonly Extension[]): ReadonlyMap<Extension
   return known;
 }
 
-/** Name and policy constraints restrict a CA. We do not enforce them, so we reject them even if non-critical. */
+/**
+ * The OIDs of name and policy constraints, which restrict a CA. Rollcall does not enforce them, so it rejects them even
+ * if they are not critical.
+ */
 const CONSTRAINING: ReadonlySet<string> = new Set(['2.5.29.30', '2.5.29.36', '2.5.29.54']);
 
 function readSerial(serial: ArrayBuffer): string {
@@ -143,20 +158,22 @@ function readNames(extension: Extension | undefined): Pick<ParsedCertificate, 'u
   if (extension === undefined) return { uris: [], dnsNames: [], ips: [] };
   const names = [...parseValue(extension, SubjectAlternativeName)];
   if (names.length === 0 || names.length > limits.certificateNames) throw malformed('subject_alt_name');
-  const uris = names.flatMap(({ uniformResourceIdentifier: uri }) => (uri === undefined ? [] : [visible(uri)]));
-  const dnsNames = names.flatMap(({ dNSName }) => (dNSName === undefined ? [] : [visible(dNSName)]));
-  const ips = names.flatMap(({ iPAddress }) => (iPAddress === undefined ? [] : [address(iPAddress)]));
+  const uris = names.flatMap(({ uniformResourceIdentifier: uri }) =>
+    uri === undefined ? [] : [checkedVisibleAscii(uri)],
+  );
+  const dnsNames = names.flatMap(({ dNSName }) => (dNSName === undefined ? [] : [checkedVisibleAscii(dNSName)]));
+  const ips = names.flatMap(({ iPAddress }) => (iPAddress === undefined ? [] : [checkedAddress(iPAddress)]));
   // Any other name type would be an unverified identity.
   if (uris.length + dnsNames.length + ips.length !== names.length) throw malformed('subject_alt_name');
   return { uris, dnsNames, ips };
 }
 
-function visible(text: NonNullable<GeneralName['dNSName']>): string {
+function checkedVisibleAscii(text: NonNullable<GeneralName['dNSName']>): string {
   if (!/^[\x21-\x7e]+$/.test(text)) throw malformed('subject_alt_name');
   return text;
 }
 
-function address(text: string): string {
+function checkedAddress(text: string): string {
   if (isIP(text) === 0) throw malformed('subject_alt_name');
   return text;
 }
@@ -170,7 +187,10 @@ function readBasicConstraints(extension: Extension | undefined): Pick<ParsedCert
   return { isCa: cA, pathLength: pathLenConstraint };
 }
 
-/** A named bit list ends in a set bit (X.690 §11.2.2), so it has one form, and is never empty. */
+/**
+ * Returns the key usages. In DER, a named bit list ends with a set bit (X.690 §11.2.2), so it has only one encoding,
+ * and is never empty. Any other encoding is rejected.
+ */
 function readKeyUsage(extension: Extension | undefined): ReadonlySet<KeyUsageName> {
   if (extension === undefined) return new Set();
   const { value, unusedBits } = parseValue(extension, KeyUsage);

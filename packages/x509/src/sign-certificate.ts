@@ -1,4 +1,7 @@
-/** Encodes and signs a certificate. Callers enforce the issuance policy. */
+/**
+ * Encodes X.509 certificates and their extensions in DER, and signs them. This file enforces no policy: its callers,
+ * such as `issue-certificate.ts` and `intermediate.ts`, decide which names, lifetimes and extensions are allowed.
+ */
 import { hash } from 'node:crypto';
 import { GeneralName } from '@peculiar/asn1-x509';
 import { RollcallError } from '@rollcall/core/errors';
@@ -12,7 +15,7 @@ import type { Signer } from './signer.ts';
 const CERTIFICATE_SERIAL_BYTES = 16;
 
 export interface CertificateParts {
-  /** Big-endian, unsigned. */
+  /** The serial number, as an unsigned big-endian number. */
   readonly serial: Uint8Array;
   readonly issuerDer: Uint8Array;
   readonly subjectDer: Uint8Array;
@@ -39,12 +42,13 @@ export interface Unsigned<Result> {
   readonly withSignature: (signature: Uint8Array) => Result;
 }
 
-/** Returns DER (RFC 5280 §4.1). */
+/** Returns the signed certificate in DER (RFC 5280 §4.1). */
 export function signCertificate(parts: CertificateParts, signer: Signer): Uint8Array {
   const { signed, withSignature } = encodeCertificate(parts, signer.algorithm);
   return withSignature(signer.sign(signed));
 }
 
+/** Returns the certificate's bytes to sign, and the function that builds its DER from their signature. */
 export function encodeCertificate(parts: CertificateParts, algorithmOid: string): Unsigned<Uint8Array> {
   const algorithm = sequence(oid(algorithmOid));
   const signed = sequence(
@@ -60,7 +64,9 @@ export function encodeCertificate(parts: CertificateParts, algorithmOid: string)
   return { signed, withSignature: (signature) => new Uint8Array(sequence(signed, algorithm, bitString(signature))) };
 }
 
-/** 128 random bits. All zeros means that the random source is broken. */
+/**
+ * Returns 128 random bits. Throws `internal` if the random source returns all zeros or a wrong length.
+ */
 export function randomSerial(random: Random): Uint8Array {
   const serial = random(CERTIFICATE_SERIAL_BYTES);
   if (serial.length !== CERTIFICATE_SERIAL_BYTES || serial.every((byte) => byte === 0))
@@ -68,19 +74,26 @@ export function randomSerial(random: Random): Uint8Array {
   return serial;
 }
 
-/** A distinguished name with one common name, truncated to the X.520 limit. The URI carries the identity. */
+/**
+ * Returns a distinguished name with one common name, truncated to the X.520 limit. Truncation is harmless, because the
+ * certificate's URI carries the identity.
+ */
 export function encodeCommonName(commonName: string): Uint8Array {
   const value = element(tags.utf8String, Buffer.from(commonName.slice(0, limits.commonNameCharacters)));
   return sequence(element(tags.set, sequence(oid('2.5.4.3'), value)));
 }
 
+/** Returns the critical extension that says whether the subject is a CA, and how many CAs may follow below it. */
 export function basicConstraints(options: { readonly isCa: boolean; readonly pathLength?: number }): EncodedExtension {
   const { isCa, pathLength } = options;
   const length = pathLength === undefined ? OMITTED : unsignedInteger(Uint8Array.of(pathLength));
   return encoded('basicConstraints', true, sequence(isCa ? TRUE : OMITTED, length));
 }
 
-/** Bit 0 is the highest bit of the first byte. DER omits trailing zeros (X.690 §11.2.2). */
+/**
+ * Returns the critical key usage extension. Bit 0 is the highest bit of the first byte, and DER omits trailing zero
+ * bits (X.690 §11.2.2).
+ */
 export function keyUsage(...names: readonly KeyUsageName[]): EncodedExtension {
   const numbers = names.map((name) => keyUsageBits.indexOf(name));
   const bits = numbers.reduce((sum, number) => sum | (0x8000 >> number), 0);
@@ -89,10 +102,14 @@ export function keyUsage(...names: readonly KeyUsageName[]): EncodedExtension {
   return encoded('keyUsage', true, element(tags.bitString, Uint8Array.of(8 * bytes.length - count, ...bytes)));
 }
 
+/** Returns the non-critical extension that lists the purposes with these OIDs. */
 export function extendedKeyUsage(...oids: readonly string[]): EncodedExtension {
   return encoded('extendedKeyUsage', false, sequence(...oids.map(oid)));
 }
 
+/**
+ * Returns the non-critical extension with the subject's URIs, DNS names and IP addresses. The caller validates them.
+ */
 export function subjectAltName(names: {
   readonly uris: readonly string[];
   readonly dnsNames?: readonly string[];
@@ -106,10 +123,12 @@ export function subjectAltName(names: {
   return encoded('subjectAltName', false, value);
 }
 
+/** Returns the extension that identifies the subject's key. Throws `unusable_subject_key` if `spkiDer` is malformed. */
 export function subjectKeyIdentifier(spkiDer: Uint8Array): EncodedExtension {
   return encoded('subjectKeyIdentifier', false, element(tags.octetString, keyIdentifier(spkiDer)));
 }
 
+/** Returns the extension that identifies the issuer's key. */
 export function authorityKeyIdentifier(issuerKeyId: Uint8Array): EncodedExtension {
   return encoded('authorityKeyIdentifier', false, sequence(element(tags.implicit, issuerKeyId)));
 }

@@ -1,8 +1,13 @@
-/** All that issuing needs from the private key of an authority. An implementation never has to export the key. */
+/**
+ * Defines the interface through which certificates are signed with a certificate authority's private key. An
+ * implementation never has to export the key, so the key can stay in a KMS.
+ */
 import { type KeyObject, sign } from 'node:crypto';
 import { signatureByCurve } from './algorithms.ts';
 
-/** May ask another service, such as a KMS. The hub issues all its certificates through this interface. */
+/**
+ * A signer that may call another service, such as a KMS. The hub issues all its certificates through this interface.
+ */
 export interface AsyncSigner {
   /** The OID of the signature algorithm. */
   readonly algorithm: string;
@@ -10,11 +15,12 @@ export interface AsyncSigner {
   sign(data: Uint8Array): Uint8Array | Promise<Uint8Array>;
 }
 
+/** A signer that returns the signature synchronously. */
 export interface Signer extends AsyncSigner {
   sign(data: Uint8Array): Uint8Array;
 }
 
-/** A signer for a P-256 or P-384 key in memory. */
+/** Returns a signer for a key in memory. Throws a `TypeError` unless it is a private P-256 or P-384 key. */
 export function createSigner(key: KeyObject): Signer {
   const algorithm = signatureByCurve[key.asymmetricKeyDetails?.namedCurve ?? ''];
   if (key.type !== 'private' || algorithm === undefined)

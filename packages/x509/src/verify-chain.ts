@@ -1,6 +1,7 @@
 /**
- * Verifies signatures and issuer constraints up to a root of the trust bundle. Callers check dates with
- * `isWithinDates`.
+ * Verifies a certificate chain's signatures and issuer constraints, up to a root in the trust bundle (the set of roots
+ * that the fleet currently trusts). The trust domain is the name that identifies the fleet in SPIFFE IDs. Callers must
+ * check the dates with `isWithinDates`, and the leaf's identity, themselves.
  */
 import { X509Certificate } from 'node:crypto';
 import { encodeHex, equalBytes } from '@rollcall/core/bytes';
@@ -11,7 +12,9 @@ import { type ParsedCertificate, parseCertificate } from './parse-certificate.ts
 import { trustDomainId } from './spiffe-id.ts';
 
 export interface ChainRequest {
-  /** DER, leaf first, as the peer presented them. A root in this list is not trusted. */
+  /**
+   * The certificates in DER, leaf first, as the peer presented them. Being in this list does not make a root trusted.
+   */
   readonly chain: readonly Uint8Array[];
   /** The trust domain's roots in DER. The system trust store is never used. */
   readonly bundle: readonly Uint8Array[];
@@ -36,7 +39,10 @@ export type ChainReason =
   | 'key_type'
   | 'signature_algorithm';
 
-/** Returns the path from the leaf to a root, or throws the error that `refuse` creates. */
+/**
+ * Returns the verified path from the leaf to a root of the bundle. Otherwise throws the error that `refuse` creates for
+ * the reason. Only P-256 and P-384 keys are accepted. Certificates in `chain` beyond the path are ignored.
+ */
 export function verifyChain(
   request: ChainRequest,
   refuse: (reason: ChainReason, cause?: unknown) => Error,
@@ -66,7 +72,7 @@ export function verifyChain(
   }
 }
 
-/** Whether every certificate in the path is valid at `nowMs`. False for an invalid time. */
+/** Returns whether every certificate in the path is valid at `nowMs`. Returns false if `nowMs` is not a valid time. */
 export function isWithinDates(path: VerifiedPath, nowMs: number): boolean {
   if (!Number.isSafeInteger(nowMs) || nowMs <= 0) return false;
   return path.every(({ notBeforeMs, notAfterMs }) => notBeforeMs <= nowMs && nowMs <= notAfterMs);
@@ -77,7 +83,9 @@ interface Link {
   readonly native: X509Certificate;
 }
 
-/** Both parsers must accept the certificate: ours checks the rules, and OpenSSL checks the signature. */
+/**
+ * Parses a certificate with both parsers, which must both accept it: ours checks the rules, and OpenSSL the signature.
+ */
 function readLink(der: Uint8Array, reason: ChainReason, refuse: (reason: ChainReason, cause: unknown) => Error): Link {
   try {
     return { parsed: parseCertificate(der), native: new X509Certificate(der) };
@@ -97,7 +105,7 @@ function hasSupportedKey({ parsed }: Link): boolean {
 
 const EMPTY_NAME = Uint8Array.of(0x30, 0);
 
-/** Name, key id and signature. The names are compared byte for byte. */
+/** Returns whether the issuer's name (byte for byte), key id (if both have one) and signature match the subject. */
 function isIssuedBy(subject: Link, issuer: Link): boolean {
   const keyId = subject.parsed.authorityKeyId;
   if (!equalBytes(subject.parsed.issuerDer, issuer.parsed.subjectDer)) return false;
@@ -106,7 +114,9 @@ function isIssuedBy(subject: Link, issuer: Link): boolean {
   return isSignedBy(subject.native, issuer.native);
 }
 
-/** `verify` throws for keys that OpenSSL cannot use. Treat that as an invalid signature. */
+/**
+ * Returns whether the signature is valid. `verify` throws for a key that OpenSSL cannot use, which counts as invalid.
+ */
 function isSignedBy(subject: X509Certificate, issuer: X509Certificate): boolean {
   try {
     return subject.verify(issuer.publicKey);
@@ -115,7 +125,10 @@ function isSignedBy(subject: X509Certificate, issuer: X509Certificate): boolean 
   }
 }
 
-/** RFC 5280 §6.1.4 (k) to (n), and X509-SVID §4.1: a CA's id, if any, must be its trust domain. */
+/**
+ * Throws the error that `refuse` creates unless `issuer` is a CA that may have `issuersBelow` intermediates below it
+ * (RFC 5280 §6.1.4 (k) to (n)). If the CA has a SPIFFE ID, that must be the trust domain's ID (X509-SVID §4.1).
+ */
 export function assertAuthority(
   issuer: ParsedCertificate,
   issuersBelow: number,
@@ -126,7 +139,8 @@ export function assertAuthority(
     throw refuse('issuer_not_authority');
   if (issuer.subjectKeyId === undefined || equalBytes(issuer.subjectDer, EMPTY_NAME))
     throw refuse('issuer_not_authority');
-  // Other verifiers apply an issuer's purposes to its leaves. We do not enforce that, so we reject such an issuer.
+  // Other verifiers apply an issuer's extended key usages to its leaves. Rollcall does not, so it rejects such an
+  // issuer.
   if (issuer.extendedKeyUsage.length > 0) throw refuse('issuer_not_authority');
   if (issuer.pathLength !== undefined && issuersBelow > issuer.pathLength) throw refuse('issuer_path_length');
   const isOfDomain = issuer.uris.every((uri) => uri === trustDomainId(trustDomain)) && issuer.uris.length <= 1;

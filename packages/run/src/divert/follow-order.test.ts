@@ -63,7 +63,7 @@ describe('the next action', () => {
   });
 });
 
-it('expects the version of the files from each later run, and after a reload', () => {
+it('expects each later run to use the version in the files, and also a reloaded run', () => {
   expect([view('serve'), view('serve', { invocation: 'b' }), view('reload')].map(toldVersion)).toEqual([1, 2, 2]);
 });
 
@@ -76,7 +76,7 @@ it('discards what a server answered before its reload or restart began', () => {
   expect([asked, back].map((same) => isAnswerCurrent(same, same))).toEqual([true, true]);
 });
 
-it('names the version that a server should have, and has refused', () => {
+it('reports the version that a server should use but has rejected', () => {
   const next = { invocation: 'b', served: { ...served, invocation: 'b', told: 2 } };
   expect(findRefused(view('restart', next))).toBe(2);
   expect(findRefused(view('serve', { ...next, served: { ...next.served, isProven: false } }))).toBe(2);
@@ -96,7 +96,7 @@ it('serves again when the agent falls silent, unless the restart has begun', () 
   expect(after('leave', 100_000)).toBe('leave');
 });
 
-it('gives a run its requests back if it stays for a third of their time', () => {
+it('serves a run again if its restart or reload stalls for a third of the hold timeout', () => {
   const after = (step: Order['step'], ms: number, isListening = true) =>
     afterStall(order(step), ms, { invocation: 'a', isListening }, 90_000).step;
   expect([after('restart', 31_000), after('reload', 31_000)]).toEqual(['serve', 'serve']);
@@ -143,13 +143,13 @@ describe('new connections', () => {
 });
 
 describe('a front on demand', () => {
-  it('works with the server before it drains, and does not call an unheld server drained', () => {
+  it('works with the server before it drains, and does not report a drain while it holds no requests', () => {
     expect(nextAction(view('drain', held))).toBe('wait');
     expect(nextAction(view('drain', { ...held, order: duringTrial(order('drain')) }))).toBe('find');
     expect(duringTrial(order('restart')).step).toBe('restart');
   });
 
-  it('ends when it is told to, or when nobody gives it orders', () => {
+  it('exits when it is told to, or when it receives no instructions', () => {
     expect([isSpent(order('leave'), 0), isSpent(order('serve'), 16_000), isSpent(undefined, 16_000)]).not.toContain(
       false,
     );
@@ -174,7 +174,7 @@ describe('a front on demand', () => {
   });
 });
 
-it('keeps a new front from the port of a server that terminates TLS or refuses its token', () => {
+it('prevents a new front from taking over the port of a server that terminates TLS or refuses its token', () => {
   const kinds = ['tls', 'refused', 'proxies'] as const;
   expect(kinds.map((kind) => findObstacle([{ kind }], true))).toEqual(['tls', 'refuses', undefined]);
   expect(kinds.map((kind) => findObstacle([{ kind }], false))).toEqual([undefined, 'refuses', undefined]);

@@ -1,6 +1,11 @@
 /**
- * What the kernel does for a front. One program gives it the new connections to the server's addresses. The other shows
- * the server each caller's own address, in place of the front's. Neither sees or changes a packet.
+ * Generates the two BPF programs that the kernel runs for a front (the proxy that receives a server's connections). One
+ * diverts new connections for the server's addresses to the front. The other shows the server each caller's own address
+ * instead of the front's. Neither reads or changes a packet.
+ *
+ * Both use the table in `slots.ts`. Before the front connects to the server, it writes a "ticket" with the caller's
+ * address to the "slot" that its source address and port identify. A "fate" says what happens to a new connection.
+ * Strings in the instruction lists are jump labels.
  */
 import { isIPv4 } from 'node:net';
 import { type Code, call, exit, jump, jumpIf, load, lookUp, set, store, swapPort } from './bpf-code.ts';
@@ -19,13 +24,15 @@ import {
   TICKET_BYTES,
 } from './slots.ts';
 
-/** `0.0.0.0` and `::` each stand for all addresses of their family. */
+/** An address and port whose connections are diverted. `0.0.0.0` and `::` each match all addresses of their family. */
 export interface Route extends Endpoint {
-  /** The key of the front's listener in the map of sockets. Without one there, the front counts as absent. */
+  /**
+   * The key of the front's listener in the map of sockets. If the map has no socket there, the front counts as absent.
+   */
   readonly listener: number;
 }
 
-/** Descriptors. */
+/** The file descriptors of the BPF maps. */
 export interface Maps {
   readonly slots: number;
   readonly sockets: number;
@@ -43,7 +50,11 @@ const wordsOf = (address: string): number[] => [0, 4, 8, 12].map((at) => bytesOf
 const [, , MAPPED = 0, NETWORK = 0] = wordsOf(`${SOURCE_NETWORK}.0`);
 const [, , , LOOPBACK = 0] = wordsOf('::1');
 
-/** Runs when the kernel looks for the listener of a new connection, which is after the firewall. */
+/**
+ * Returns the program that runs when the kernel looks up the listener for a new connection, which is after the
+ * firewall. TCP connections that match a route are diverted, passed or refused, as the table's fates specify. The
+ * front's own connections, which have a matching ticket, and all other traffic pass unchanged.
+ */
 export function divertProgram(routes: readonly Route[], { slots, sockets }: Maps): Code {
   return [
     set('r6', '=', 'r1'),
@@ -52,7 +63,7 @@ export function divertProgram(routes: readonly Route[], { slots, sockets }: Maps
     ...routes.flatMap((route, at) => matchRoute(route, `after route ${at}`)),
     jump('pass'),
 
-    // r7 has the key of the listener. r8 gets the end of the server's address.
+    // r7 contains the key of the listener. The last 32 bits of the server's address are loaded into r8.
     'matched',
     load('r2', 'r6', LOOKUP.family),
     jumpIf('r2', '==', AF_INET6, 'of IPv6'),
@@ -70,7 +81,7 @@ export function divertProgram(routes: readonly Route[], { slots, sockets }: Maps
     ]).flat(),
     load('r9', 'r6', LOOKUP.port),
     ...requireServer(0, 'caller'),
-    // The front's own connection reaches the server.
+    // The ticket matches, so this is the front's own connection, which must reach the server.
     jump('pass'),
 
     'caller',
@@ -82,7 +93,7 @@ export function divertProgram(routes: readonly Route[], { slots, sockets }: Maps
     jumpIf('r2', '!=', AF_INET6, 'has fates'),
     load('r9', 'r0', SWITCH.presentIPv6),
     'has fates',
-    // The kernel takes a socket out of the map when its process ends.
+    // The kernel removes a socket from the map when its process exits, so the fate for an absent front then applies.
     ...lookUp(sockets, 'r7', 'decide'),
     set('r7', '=', 'r0'),
     set('r8', '=', 'r9'),
@@ -92,7 +103,7 @@ export function divertProgram(routes: readonly Route[], { slots, sockets }: Maps
     set('r3', '=', 0),
     call('sk_assign'),
     jumpIf('r0', '!=', 0, 'release'),
-    // With a socket assigned, passing means that this one gets the connection.
+    // Once a socket is assigned, the verdict `pass` delivers the connection to that socket.
     set('r8', '=', FATES.pass),
     'release',
     set('r1', '=', 'r7'),
@@ -106,7 +117,11 @@ export function divertProgram(routes: readonly Route[], { slots, sockets }: Maps
   ];
 }
 
-/** Runs in `accept` and `getpeername`, for the sockets of one family. A socket of IPv6 can have a peer of IPv4. */
+/**
+ * Returns the program that runs in `accept` and `getpeername` for the sockets of one address family. For a connection
+ * from the front, it replaces the peer's address and port with those of the caller in the ticket. An IPv6 socket can
+ * have an IPv4 peer.
+ */
 export function peerProgram(isIPv6: boolean, slots: number): Code {
   const fields = isIPv6 ? [0, 4, 8, 12].map((at) => [at, PEER.address6 + at]) : [[12, PEER.address4]];
   return [
@@ -127,6 +142,7 @@ export function peerProgram(isIPv6: boolean, slots: number): Code {
   ];
 }
 
+/** Emits code that sets r7 to the route's listener and jumps to `matched` if the destination matches the route. */
 function matchRoute({ address, port, listener }: Route, otherwise: string): Code {
   const isAll = address === '0.0.0.0' || address === '::';
   const words = wordsOf(address);
@@ -140,14 +156,17 @@ function matchRoute({ address, port, listener }: Route, otherwise: string): Code
   ];
 }
 
-/** Puts an address from the context in r6 into r2 to r5. */
+/** Emits code that loads an address from the context in r6 into r2 to r5. IPv4 is mapped to IPv6. */
 function loadAddress(offset: number, isIPv6: boolean): Code {
   return isIPv6
     ? (['r2', 'r3', 'r4', 'r5'] as const).map((register, at) => load(register, 'r6', offset + 4 * at))
     : [set('r2', '=', 0), set('r3', '=', 0), set('r4', '=', MAPPED), load('r5', 'r6', offset)];
 }
 
-/** The reverse of `sourceOf`: points r0 at the slot of the address in r2 to r5 and the port in the context. */
+/**
+ * Emits the inverse of `sourceOf`: points r0 at the slot for the address in r2 to r5 and the port in the context. Jumps
+ * to `none` if they do not identify a slot.
+ */
 function findSlot(slots: number, portOffset: number, none: string): Code {
   return [
     set('r2', '|=', 'r3'),
@@ -173,7 +192,10 @@ function findSlot(slots: number, portOffset: number, none: string): Code {
   ];
 }
 
-/** Jumps unless the ticket at this offset from r0 is for the address that ends with r8, and the port in r9. */
+/**
+ * Emits code that jumps to `otherwise` unless the ticket at `offset` from r0 is for this server: the last 32 bits of
+ * its address are in r8, and its port is in r9.
+ */
 function requireServer(offset: number, otherwise: string): Code {
   return [
     load('r2', 'r0', offset + TICKET.serverEnd),

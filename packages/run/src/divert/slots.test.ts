@@ -12,7 +12,7 @@ it.for([
   expect(bytesOf(address).toString('hex')).toBe(hex);
 });
 
-it('uses each slot of a family before any again, and each from a source of its own', () => {
+it('uses every slot of a family before it reuses one, and gives each slot its own source', () => {
   const sources = [true, false].flatMap((isIPv6) => {
     const slots = [nextSlot(undefined, isIPv6)];
     for (let next = nextSlot(slots[0], isIPv6); next !== slots[0]; next = nextSlot(next, isIPv6)) slots.push(next);

@@ -1,6 +1,8 @@
 /**
- * The table that the front shares with the kernel. The front reaches the server from a loopback address and port that
- * together number a slot. It first writes a ticket there, which says whose connection this is, and where it goes.
+ * Defines the table that a front (the proxy that receives a server's connections) shares with its BPF programs in
+ * `programs.ts`. The front connects to the server from a loopback address and port that together identify a "slot" in
+ * the table. It first writes a "ticket" to that slot, with the caller's address and the destination. The kernel can
+ * then recognize the front's connection, and show the server the caller's address.
  */
 import { isIPv4 } from 'node:net';
 
@@ -9,7 +11,7 @@ export interface Endpoint {
   readonly port: number;
 }
 
-/** Linux gives lower ports to other outgoing connections. */
+/** The lowest source port of a slot. By default, Linux assigns only lower ports to other outgoing connections. */
 export const FIRST_PORT = 61_440;
 export const PORT_BITS = 12;
 /** The first 4,096 slots are for `::1`, and each further 4,096 for one of `127.83.0.1` to `127.83.0.7`. */
@@ -17,19 +19,32 @@ export const SOURCE_NETWORK = '127.83.0';
 export const LAST_SOURCE = 7;
 export const SLOTS: number = (LAST_SOURCE + 1) << PORT_BITS;
 
-/** Offsets. An address of IPv4 is mapped to IPv6, and `serverEnd` has the last 32 bits of one. */
+/**
+ * The byte offsets of a ticket's fields. IPv4 addresses are mapped to IPv6. `serverEnd` contains the last 32 bits of
+ * the server's address.
+ */
 export const TICKET = { caller: 0, callerPort: 16, serverPort: 20, serverEnd: 24 } as const;
 export const TICKET_BYTES = 28;
-/** The kernel copies the ticket here when the connection arrives. So it lasts as long as the server can ask for it. */
+/**
+ * The offset in a slot to which the kernel copies the ticket when the connection arrives. The copy lasts for as long as
+ * the server can ask for the peer's address.
+ */
 export const SEEN: number = TICKET_BYTES;
 export const SLOT_BYTES: number = 2 * TICKET_BYTES;
 
-/** The entry after the last slot says what new connections meet, with and without a listening front. The first is for IPv4. */
+/**
+ * The byte offsets in the entry after the last slot, which contains the fates of new connections. `present` (IPv4) and
+ * `presentIPv6` apply while the front is listening, and `absent` applies while it is not.
+ */
 export const SWITCH = { present: 0, absent: 4, presentIPv6: 8 } as const;
-/** The first two are the kernel's own verdicts. A new table refuses. */
+/**
+ * What happens to a new connection: it is refused, passed to the server, or diverted to the front. The first two values
+ * are the kernel's own verdicts. A new table is filled with zeros, and so refuses.
+ */
 export const FATES = { refuse: 0, pass: 1, divert: 2 } as const;
 export type Fate = keyof typeof FATES;
 
+/** Returns the source address and port from which the front connects when it uses this slot. */
 export function sourceOf(slot: number): Endpoint {
   const source = slot >> PORT_BITS;
   return {
@@ -38,16 +53,21 @@ export function sourceOf(slot: number): Endpoint {
   };
 }
 
+/** Returns whether the endpoint is in the range of addresses and ports that the front connects from. */
 export function isSource({ address, port }: Endpoint): boolean {
   return port >= FIRST_PORT && (address === '::1' || address.startsWith(`${SOURCE_NETWORK}.`));
 }
 
-/** Slots take turns, so that TCP has forgotten the last connection from the same source. */
+/**
+ * Returns the slot `step` places after `last` in the address family, or the family's first slot without `last`. Slots
+ * are used in rotation, so that TCP has forgotten the previous connection from the same source.
+ */
 export function nextSlot(last: number | undefined, isIPv6: boolean, step = 1): number {
   const [first, end] = isIPv6 ? [0, 1 << PORT_BITS] : [1 << PORT_BITS, SLOTS];
   return last === undefined ? first : first + ((last - first + step) % (end - first));
 }
 
+/** Returns the encoded ticket for a connection from `caller` to `server`. */
 export function ticketOf(caller: Endpoint, server: Endpoint): Buffer {
   const ticket = Buffer.alloc(TICKET_BYTES);
   bytesOf(caller.address).copy(ticket, TICKET.caller);
@@ -57,10 +77,10 @@ export function ticketOf(caller: Endpoint, server: Endpoint): Buffer {
   return ticket;
 }
 
-/** Always 16 bytes. */
+/** Returns an IP address as 16 bytes. An IPv4 address is mapped to IPv6. */
 export function bytesOf(address: string): Buffer {
   if (isIPv4(address)) return Buffer.from([0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 255, 255, ...address.split('.').map(Number)]);
-  // A URL has only groups of hex digits, also for an address that ends in one of IPv4.
+  // The URL parser normalizes the address to groups of hex digits, even if it ends in a dotted IPv4 address.
   const text = new URL(`http://[${address.replace(/%.*/, '')}]`).hostname.slice(1, -1);
   const [head = [], tail = []] = text.split('::').map((part) => (part === '' ? [] : part.split(':')));
   const groups = [...head, ...Array<string>(8 - head.length - tail.length).fill('0'), ...tail];

@@ -1,6 +1,13 @@
-/** The value of a cookie. Programs differ in whether they escape it, so the replacement follows the caller. */
+/**
+ * Finds a secret in a request's cookie, for the front (the proxy that checks and replaces tokens). Programs differ in
+ * whether they percent-encode cookie values, so a replacement is encoded in the same way as the caller's value.
+ */
 import { headerValues, type Place, type Spot, unescaped, verbatim } from './place.ts';
 
+/**
+ * Returns the `Place` (a location in a request) for the cookie `name`. A value that contains `%` is tried both
+ * literally and decoded.
+ */
 export function inCookie(name: string): Place {
   const pattern = new RegExp(`(?:^|;) *${name.replaceAll(/\W/g, '\\$&')}="?([^;" ]*)`, 'g');
   return {

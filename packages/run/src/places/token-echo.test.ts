@@ -17,7 +17,7 @@ function pass(type: string, text: string, size: number): { got: string; isBroken
   return { got: got + filter.end().toString('latin1'), isBroken: false };
 }
 
-it('restores text, and breaks off anything else in time, wherever the chunks end', () => {
+it('restores the token in text, and aborts other bodies before the token, wherever the chunks end', () => {
   fc.assert(
     fc.property(pieces, fc.integer({ min: 1, max: 40 }), (text, size) => {
       expect(pass('application/json', text, size).got).toBe(text.replaceAll(NEXT, 'own'));

@@ -1,21 +1,29 @@
 /**
- * Redirects, cookies and error messages repeat parts of a request. This puts back what the caller has sent, so that the
- * holder of a leaked version does not get its successor.
+ * Removes the program's token from responses. The front (the proxy that checks tokens) replaces a caller's token with
+ * the version that the program uses, and redirects, cookies and error messages can repeat it. This file restores the
+ * token that the caller sent, so that the holder of a leaked version cannot obtain its successor.
  */
 import { firstHeader } from './place.ts';
 
-/** Passes a response's body, chunk by chunk. */
+/** Filters the body of a response, chunk by chunk. */
 export interface BodyFilter {
+  /** Whether the filtered body is certain to have the same length as the original. */
   readonly keepsLength: boolean;
-  /** Its reader may need each chunk whole before the next one comes. */
+  /** Whether the body has no declared length, so that its reader may need each whole chunk before the next arrives. */
   readonly isStream: boolean;
-  /** `undefined`: the response must be broken off. */
+  /**
+   * Returns the bytes that may be forwarded now. `undefined` means that the response must be aborted, because it would
+   * reveal the program's token.
+   */
   push(chunk: Buffer): Buffer | undefined;
-  /** Gives up what waits for the next chunk. More may follow. */
+  /** Returns the bytes that were withheld for the next chunk. More chunks may still follow. */
   end(): Buffer;
 }
 
-/** Of equal spellings, the last one counts. A login redirect encodes the whole URL a second time. */
+/**
+ * The encodings in which a response may repeat a token. If two produce the same text, the later one applies. Double URL
+ * encoding is included because a login redirect encodes the whole URL a second time.
+ */
 const SPELLINGS: readonly ((text: string) => string)[] = [
   (text) => encodeURIComponent(encodeURIComponent(text)),
   (text) => JSON.stringify(text).slice(1, -1).replaceAll('/', '\\/'),
@@ -25,8 +33,12 @@ const SPELLINGS: readonly ((text: string) => string)[] = [
   (text) => text,
 ];
 
+/**
+ * Restores the caller's tokens in one response. `swaps` maps each token that the program received to the text that
+ * should replace it. The body is filtered only if `filtersBody` is set.
+ */
 export class TokenEcho {
-  /** From each spelling of what the program got to that of what the caller sent. */
+  /** Maps each encoding of a token that the program received to the same encoding of the caller's token. */
   readonly #swaps = new Map<string, string>();
   readonly #filtersBody: boolean;
 
@@ -38,6 +50,7 @@ export class TokenEcho {
     }
   }
 
+  /** Returns `text` with the program's tokens replaced by the caller's, URL-encoded inside a query string. */
   restore(text: string): string {
     let restored = text;
     for (const [sent, presented] of this.#swaps) {
@@ -48,7 +61,11 @@ export class TokenEcho {
     return restored;
   }
 
-  /** Text gets the caller's token back. Anything else would be damaged by that, and ends before the program's token. */
+  /**
+   * Returns the filter for a body with these headers, or `undefined` if bodies are not filtered. In uncompressed text,
+   * the filter restores the caller's token. That would corrupt other data, so any other body, or a stream without
+   * `headers`, is aborted before the program's token.
+   */
   filterFor(headers: readonly string[] | undefined): BodyFilter | undefined {
     if (!this.#filtersBody) return undefined;
     const isText = headers !== undefined && isPlainText(headers);
@@ -79,8 +96,9 @@ export class TokenEcho {
 }
 
 /**
- * The last word of a chunk waits for the next chunk, whatever that word is. If only the beginning of a token waited, a
- * caller who has its own text repeated could guess the token one character at a time.
+ * Returns the offset of a chunk's last word, which is withheld until the next chunk, whatever the word is. If only
+ * prefixes of a token were withheld, a caller who can make the program echo text could guess the token one character at
+ * a time.
  */
 function findLastWord(text: string, tokens: readonly string[], longest: number): number {
   const isInWord = (letter: string): boolean =>

@@ -23,7 +23,7 @@ it.each<[Record<string, string>, string]>([
   expect(forwarded(headers, false)).toBe('for=192.0.2.9;proto=http;host="inner:8080"');
 });
 
-it('names the authority of HTTP/2', () => {
+it('takes the host from the :authority header of HTTP/2', () => {
   expect(forwarded({ ':authority': 'shop.test' }, false)).toBe('for=192.0.2.9;proto=http;host=shop.test');
 });
 

@@ -1,12 +1,21 @@
-/** Holds requests or connections while the program restarts, and lets them pass in order afterward. */
+/**
+ * The queue in which a front (the proxy that receives a program's connections) holds requests or connections while the
+ * program restarts. When the queue opens, it releases them in order of arrival, spaced out by `Pace` so that they do
+ * not overwhelm the program. It rejects a request if `holdLimit` requests are already held, or after `holdTimeoutMs`.
+ */
 import type { Clock } from '@rollcall/core/ports';
 import type { PortPlan } from '../plan.ts';
 import { InFlight } from './in-flight.ts';
 import { Pace } from './pace.ts';
 
+/** A request or connection that the queue can hold. */
 export interface Waiter {
-  /** With `onConnect`, the request comes on top of the current traffic, and the next held one waits for that call. */
+  /**
+   * Forwards the request to the program. `onConnect` is given for a held request that is released in addition to the
+   * current traffic. Call it once the request has connected, because the next held request waits for that.
+   */
   pass(onConnect?: () => void): void;
+  /** Rejects the request, because the queue is full or the request has waited too long. */
   turnAway(): void;
 }
 
@@ -14,12 +23,13 @@ type HoldLimits = Pick<PortPlan, 'holdLimit' | 'holdTimeoutMs'>;
 
 const POLL_MS = 10;
 
-/** Starts closed. */
+/** Forwards requests while it is open, and holds them while it is closed. A new queue is closed. */
 export class HoldQueue<Request extends Waiter> {
+  /** The requests that have been forwarded, and have not finished yet. */
   readonly running: InFlight<Request> = new InFlight();
-  /** With the time at which each is turned away. */
+  /** The held requests in order of arrival, each with the time at which it is rejected. */
   readonly #held = new Map<Request, number>();
-  /** The held requests that may pass, and only wait for their turn. While the gate is open, that is all of them. */
+  /** The held requests that may pass, and wait only for the pacing. While the queue is open, that is all of them. */
   readonly #released = new Set<Request>();
   readonly #pace: Pace<Request>;
   protected readonly clock: Clock;
@@ -36,6 +46,7 @@ export class HoldQueue<Request extends Waiter> {
     return this.#isOpen;
   }
 
+  /** Forwards a new request if the queue is open and empty. Otherwise holds it, or rejects it if the queue is full. */
   enter(request: Request): void {
     if (this.#isOpen && this.#held.size === 0) {
       this.#pass(request);
@@ -51,7 +62,7 @@ export class HoldQueue<Request extends Waiter> {
     }
   }
 
-  /** Sends a running request again, unless its caller has gone. */
+  /** Forwards a running request again, or holds it if the queue is closed. Does nothing if the request has left. */
   repeat(request: Request): void {
     if (!this.running.delete(request)) return;
     if (this.#isOpen) this.#pass(request);
@@ -59,23 +70,26 @@ export class HoldQueue<Request extends Waiter> {
     this.#pace.end(request);
   }
 
+  /** Removes a running or held request, because it has finished or its caller has disconnected. */
   leave(request: Request): void {
     if (!this.running.delete(request)) this.#unqueue(request);
     this.#pace.end(request);
   }
 
+  /** Opens the queue, and begins to release the held requests. */
   open(): void {
     this.#isOpen = true;
     this.#pace.reset();
     this.release();
   }
 
+  /** Holds all requests that have not been forwarded yet. Running requests continue. */
   close(): void {
     this.#isOpen = false;
     this.#released.clear();
   }
 
-  /** Turns away the requests whose time is over at `nowMs`. */
+  /** Rejects the held requests whose hold timeout has passed at `nowMs`. */
   expire(nowMs: number): void {
     for (const [request, untilMs] of this.#held) {
       if (untilMs > nowMs) return;
@@ -84,6 +98,7 @@ export class HoldQueue<Request extends Waiter> {
     }
   }
 
+  /** Polls `isDone`, and resolves to true once it returns true, or to false after the timeout. */
   protected async waitUntil(isDone: () => boolean, timeoutMs: () => number): Promise<boolean> {
     const startMs = this.clock.monotonic();
     while (!isDone()) {
@@ -93,7 +108,7 @@ export class HoldQueue<Request extends Waiter> {
     return true;
   }
 
-  /** Lets held requests pass, also while the gate is closed. */
+  /** Releases the held requests that `isChosen` selects, even while the queue is closed. */
   protected release(isChosen: (request: Request) => boolean = () => true): void {
     this.#release([...this.#held.keys()].filter(isChosen));
   }

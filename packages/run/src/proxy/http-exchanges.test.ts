@@ -53,7 +53,7 @@ describe.each([1, 7, 1_000_000])('in pieces of %i bytes', (size) => {
     ['a length and chunks', 'unknown', post(`Content-Length: 0\r\n${CHUNKED}`, CHUNKS), OK],
     ['a folded line', 'unknown', post('A: b\r\n Content-Length: 0'), OK],
     ['a chunk that is too long', 'unknown', post(CHUNKED, '1\r\nab\r\n0\r\n\r\n'), OK],
-  ])('takes %s as %s, not before its last byte, and changes nothing', (_, state, ...turns) => {
+  ])('classifies %s as %s, is not idle before the last byte, and changes no bytes', (_, state, ...turns) => {
     const { states, received } = play(turns);
     expect(states.at(-1)).toBe(state);
     expect(states.slice(0, -1).filter((one) => one === 'idle' || one === 'done')).toEqual([]);
@@ -74,7 +74,7 @@ describe.each([1, 7, 1_000_000])('in pieces of %i bytes', (size) => {
     ['when no request waits', [GET + GET, OK + answer(204)], OK + answer(204, 'Server: a\r\nConnection: close')],
     ['never at an upgrade', [GET, answer(101, 'Connection: upgrade', 'a')], answer(101, 'Connection: upgrade', 'a')],
     ['never in another protocol', [GET, '-ERR\r\n+OK'], '-ERR\r\n+OK'],
-  ])('says close %s', (_, turns, received) => {
+  ])('adds Connection: close %s', (_, turns, received) => {
     expect(play(turns, Object.assign(new HttpExchanges(), { saysClose: true })).received).toBe(received);
   });
 });

@@ -1,24 +1,34 @@
-/** Pairs the requests and responses of a connection for as long as it is HTTP/1. */
+/**
+ * Observes both directions of a TCP connection, and pairs its requests and responses for as long as it carries HTTP/1.
+ * A front (the proxy that holds a program's connections during a restart) uses this to find the moments between
+ * requests, at which it can safely move or close the connection.
+ */
 import { type Head, MessageReader } from './http-framing.ts';
 
 /**
- * `unknown`: no request has begun, or the connection is not HTTP/1 any more. `streaming`: the response has server-sent
- * events, and may never end. `idle`: each request has its whole response. `done`: so too, but no further one may follow.
+ * The state of a connection.
+ * - `unknown`: no request has begun, or the connection can no longer be followed as HTTP/1.
+ * - `running`: a request or its response is incomplete.
+ * - `streaming`: the response consists of server-sent events, and may never end.
+ * - `idle`: every request has received its complete response.
+ * - `done`: like `idle`, but no further request may follow on this connection.
  */
 export type HttpState = 'unknown' | 'running' | 'streaming' | 'idle' | 'done';
 
 const REQUEST_LINE = /^(?<method>[A-Z_-]+) [^ ]+ HTTP\/1\.(?<minor>[01])$/;
 const STATUS_LINE = /^HTTP\/1\.(?<minor>[01]) (?<status>\d{3})(?: |$)/;
-/** Bounds the memory for a caller that sends requests ahead. */
+/** Limits the memory for a caller that pipelines requests. Beyond it, the state becomes `unknown`. */
 const MAX_UNANSWERED = 1_024;
 
+/** Tracks one connection. Pass it all bytes from both sides, with `hearCaller` and `hearProgram`. */
 export class HttpExchanges {
   /** How many requests have begun. */
   requests = 0;
-  /** Once set, only the first request of the connection may begin. */
+  /** Once set, `hearCaller` stops before any further request. The connection's first request may still begin. */
   stopsRequests = false;
-  /** Once set, the next response that no request waits behind gets `Connection: close`. */
+  /** Once set, `Connection: close` is added to the next response that has no further request waiting behind it. */
   saysClose = false;
+  /** Whether `Connection: close` has been added to a response. */
   hasSaidClose = false;
   readonly #unanswered: Head[] = [];
   readonly #caller = new MessageReader(REQUEST_LINE, {
@@ -29,18 +39,20 @@ export class HttpExchanges {
     onHead: ({ length }) => length ?? 0,
   });
   readonly #program = new MessageReader(STATUS_LINE, {
-    onHead: (head) => this.#takeResponse(head),
+    onHead: (head) => this.#onResponseHead(head),
     onEnd: () => {
       if (this.#response !== undefined) this.#unanswered.shift();
       this.#response = undefined;
     },
   });
-  /** The head of the final response whose body is passing. */
+  /** The head of the final (not 1xx) response whose body is being forwarded. */
   #response: Head | undefined;
-  /** The part of a head that has arrived, while it waits to be rewritten. */
+  /** The part of a response head that has arrived so far, and is withheld until the head can be rewritten. */
   #withheld: string | undefined;
   #isHeadComplete = false;
+  /** Whether the latest response is the last one that the connection may carry. */
   #isLast = false;
+  /** Whether the connection can no longer be followed as HTTP/1. */
   #isLost = false;
 
   get state(): HttpState {
@@ -50,12 +62,15 @@ export class HttpExchanges {
     return this.#isLast ? 'done' : 'idle';
   }
 
-  /** Call this if a side has missed bytes. */
+  /** Stops following the connection, so that its state stays `unknown`. Call it if either side has missed bytes. */
   giveUp(): void {
     this.#isLost = true;
   }
 
-  /** Returns how many of the bytes may pass. The rest begins a request, and has not been read. */
+  /**
+   * Reads bytes from the caller, and returns how many of them may be forwarded. The remaining bytes begin a request
+   * that must wait, and have not been read.
+   */
   hearCaller(bytes: Buffer): number {
     for (let at = 0; at < bytes.length && !this.#isLost; ) {
       const stops = this.hasSaidClose || (this.stopsRequests && this.requests > 0 && !this.#isLast);
@@ -66,7 +81,7 @@ export class HttpExchanges {
     return bytes.length;
   }
 
-  /** Returns the bytes for the caller. They are the same unless `saysClose` is set. */
+  /** Reads bytes from the program, and returns the bytes to send to the caller. They differ only with `saysClose`. */
   hearProgram(bytes: Buffer): Buffer {
     const parts: Buffer[] = [];
     let passed = 0;
@@ -90,7 +105,8 @@ export class HttpExchanges {
     return parts.length === 0 ? bytes : Buffer.concat([...parts, bytes.subarray(passed)]);
   }
 
-  #takeResponse(response: Head): number | 'chunked' {
+  /** Records a response head, and returns the length of its body. */
+  #onResponseHead(response: Head): number | 'chunked' {
     const request = this.#unanswered[0] as Head;
     const method = request.start.groups?.['method'];
     const status = Number(response.start.groups?.['status']);
@@ -98,7 +114,7 @@ export class HttpExchanges {
     this.#isHeadComplete = true;
     if (status === 100) request.expectsContinue = false;
     if (status < 200 && status !== 101) return 0;
-    // A caller that was refused before its body may send that body or not.
+    // A caller that is answered before it has sent the body of an `Expect` request may or may not still send it.
     const isUnclear = request.expectsContinue && isOnly && !this.#caller.isBetweenMessages;
     this.#isLost ||= isUnclear || status === 101 || (method === 'CONNECT' && status < 300);
     this.hasSaidClose = this.#withheld !== undefined && isOnly && !this.#isLost;

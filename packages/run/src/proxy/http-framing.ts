@@ -1,8 +1,13 @@
-/** Finds where HTTP/1 messages begin and end in one direction of a connection (RFC 9112). It keeps no body. */
+/**
+ * Finds where HTTP/1 messages begin and end in one direction of a connection (RFC 9112), for `http-exchanges.ts`. It
+ * decodes only the few headers in `Head`, and skips bodies without storing them.
+ */
 
+/** What the reader has extracted from a message's first line and headers. */
 export interface Head {
-  /** The groups of the pattern for the first line. */
+  /** The match of the first line against the reader's pattern. */
   readonly start: RegExpExecArray;
+  /** The body length that the headers declare, or `undefined` if they declare none. */
   length: number | 'chunked' | undefined;
   /** The values of `Connection`, in lower case. */
   connection: string;
@@ -11,22 +16,32 @@ export interface Head {
 }
 
 export interface MessageEvents {
+  /** Called after the first line, before the headers are read. */
   onStart?(head: Head): void;
-  /** Returns the length of the body. It is infinite if only the end of the connection ends it. */
+  /**
+   * Called after the headers. Returns the body's length, which is infinite if the body lasts until the connection
+   * closes.
+   */
   onHead(head: Head): number | 'chunked';
   onEnd?(): void;
 }
 
 const LF = 0x0a;
-/** For a head, and for the lines between two chunks. */
+/** The size limit for a message head, and for the lines between two chunks. */
 const MAX_TEXT_BYTES = 262_144;
 const FIELD = /^(content-length|transfer-encoding|connection|expect|content-type)([ \t]*):(.*)$/is;
-/** Other header lines are not decoded. A line that begins with a space continues the previous one. */
+/**
+ * The first bytes of the header lines that are worth decoding: those that can match `FIELD`, the empty line, and lines
+ * that begin with whitespace, which continue the previous line.
+ */
 const FIELD_INITIALS = new Set(Buffer.from('cCtTeE \t\r\n'));
 const CHUNK_SIZE = /^([\da-f]{1,12})[ \t]*(?:;|$)/i;
 
+/** An incremental reader for a sequence of requests or responses, whose first lines must match `firstLine`. */
 export class MessageReader {
-  /** The bytes are not HTTP/1, or two parsers could disagree about them. */
+  /**
+   * Set if the bytes are not HTTP/1, or if two parsers could disagree about them. The caller must then stop reading.
+   */
   isLost = false;
   readonly #firstLine: RegExp;
   readonly #events: MessageEvents;
@@ -45,7 +60,7 @@ export class MessageReader {
     return this.#part === 'start' && this.#line === '';
   }
 
-  /** Reads at most one line or one piece of a body from `at`, and returns where that ends. */
+  /** Reads at most one line or one piece of a body, beginning at `at`, and returns the offset after it. */
   read(bytes: Buffer, at: number): number {
     if (this.#part === 'body' || this.#part === 'chunk') return this.#skipBody(bytes, at);
     const found = bytes.indexOf(LF, at);
@@ -56,7 +71,7 @@ export class MessageReader {
     else if (this.#part !== 'fields' || this.#line !== '' || FIELD_INITIALS.has(bytes[at] as number)) {
       const line = this.#line + bytes.toString('latin1', at, found);
       this.#line = '';
-      this.isLost = !this.#takeLine(line.endsWith('\r') ? line.slice(0, -1) : line);
+      this.isLost = !this.#parseLine(line.endsWith('\r') ? line.slice(0, -1) : line);
     }
     return end;
   }
@@ -71,14 +86,14 @@ export class MessageReader {
     return at + count;
   }
 
-  /** Returns whether the line is valid at this place. */
-  #takeLine(line: string): boolean {
+  /** Processes one line, and returns whether it is valid at this position in the message. */
+  #parseLine(line: string): boolean {
     switch (this.#part) {
       case 'start':
         // Some callers send an empty line after a body.
         return line === '' || this.#begin(line);
       case 'fields':
-        if (line !== '') return takeField(this.#head as Head, line);
+        if (line !== '') return parseField(this.#head as Head, line);
         this.#beginBody(this.#events.onHead(this.#head as Head));
         return true;
       case 'size':
@@ -117,8 +132,8 @@ export class MessageReader {
   }
 }
 
-/** Returns whether the length of the body is still certain. */
-function takeField(head: Head, line: string): boolean {
+/** Records a header line in `head`, and returns whether the length of the body is still unambiguous. */
+function parseField(head: Head, line: string): boolean {
   const field = FIELD.exec(line);
   if (field === null) return !/^\s/.test(line);
   const [, name = '', gap, text = ''] = field;

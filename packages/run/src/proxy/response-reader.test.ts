@@ -49,7 +49,7 @@ it('reads the same response wherever the packets end', () => {
   );
 });
 
-it('never takes the beginning of a response for the whole', () => {
+it('never treats a partial response as complete', () => {
   fc.assert(
     fc.property(messages, fc.nat(), ({ text }, number) => {
       const { reader } = read(text.slice(0, number % text.length));

@@ -1,15 +1,16 @@
 /**
- * Parses one response of HTTP/1 (RFC 9112), and removes the framing of its body. Like browsers and curl, it accepts header
- * lines that end without CR, and a `100 Continue` that nobody asked for. It rejects a response whose length is ambiguous.
+ * Parses one HTTP/1 response (RFC 9112) that a program sends to its front (the proxy that forwards its requests), and
+ * removes the framing from the body. Like browsers and curl, it accepts header lines that end without CR, and an
+ * unrequested `100 Continue`. It rejects a response whose length is ambiguous.
  */
 import { FIELD_NAME, FIELD_VALUE } from './headers.ts';
 
-/** Each list of fields has names and values in turn. */
+/** Receives the parts of a response. Each list of fields alternates names and values. */
 export interface ResponseListener {
-  /** Called for each status below 200, except 100. */
+  /** Called for each 1xx response except 100, which is skipped, and 101, which is rejected as malformed. */
   onInterim(status: number, fields: string[]): void;
   onHead(status: number, reason: string, fields: string[]): void;
-  /** `chunk` is a view of the bytes that were given to `read`. */
+  /** Called with each piece of the body. `chunk` is a view of the bytes that were passed to `read`, not a copy. */
   onData(chunk: Buffer): void;
 }
 
@@ -20,9 +21,13 @@ const CR = 0x0d;
 const PROTOCOL = 'HTTP/';
 const STATUS_LINE = /^HTTP\/(1\.[01]|0\.9|2\.0) ([1-9]\d\d)(?: ([^\r]*))?$/;
 const CHUNK_SIZE = /^0*([\da-f]{1,13})[ \t]*(?:;[^\r]*)?$/i;
-/** A server that announces an idle time of at most this many seconds could close just as the next request leaves. */
+/**
+ * A connection is not reused if the server announces an idle timeout of at most this many seconds, because the server
+ * could close it just as the next request is sent.
+ */
 const SHORT_IDLE_SECONDS = 2;
 
+/** An incremental parser for the response to one request. */
 export class ResponseReader {
   /** Whether the connection can carry another request after the complete response. */
   isReusable = false;
@@ -36,10 +41,10 @@ export class ResponseReader {
   /** The beginning of a line whose end has not arrived. */
   #line = '';
   #textBytes = 0;
-  /** What is missing of the body, or of the current chunk. */
+  /** The number of bytes that remain in the body, or in the current chunk. */
   #missingBytes = 0;
 
-  /** `maxTextBytes` limits each head, and the lines between two chunks. */
+  /** `method` is the request's method. `maxTextBytes` limits the size of each head, and of the lines between chunks. */
   constructor(method: string, maxTextBytes: number, listener: ResponseListener) {
     this.#isForHead = method === 'HEAD';
     this.#maxTextBytes = maxTextBytes;
@@ -50,7 +55,7 @@ export class ResponseReader {
     return this.#part === 'complete';
   }
 
-  /** Valid once the response is complete. */
+  /** The response's trailers. Valid only once the response is complete. */
   get trailers(): string[] {
     return this.#fields;
   }
@@ -62,16 +67,16 @@ export class ResponseReader {
       const isInBody = this.#part === 'body' || this.#part === 'chunk' || this.#part === 'until-close';
       at = isInBody ? this.#readBody(bytes, at) : this.#readLine(bytes, at);
     }
-    // The surplus must not become the response to the next request.
+    // Extra bytes after the response must not be mistaken for the response to the next request.
     if (at < bytes.length) this.isReusable = false;
   }
 
-  /** Records that the server has closed the connection in order, which completes only a body without a length. */
+  /** Records that the server has closed the connection cleanly. This completes only a body of unspecified length. */
   readEnd(): void {
     if (this.#part === 'until-close') this.#part = 'complete';
   }
 
-  /** Prevents any further call of the listener, also from within one. */
+  /** Prevents any further call of the listener. The listener itself may call this. */
   stop(): void {
     this.#isStopped = true;
   }
@@ -94,17 +99,17 @@ export class ResponseReader {
     this.#line = found < 0 ? text : '';
     const hasCr = text.charCodeAt(text.length - 1) === CR;
     const line = hasCr ? text.slice(0, -1) : text;
-    if (found >= 0) this.#takeLine(line, hasCr);
-    // Another protocol may never send the end of a line.
+    if (found >= 0) this.#parseLine(line, hasCr);
+    // Fail early, because a server that speaks another protocol may never send a line break.
     else if (this.#part === 'status' && !PROTOCOL.startsWith(line.slice(0, PROTOCOL.length)))
       throw malformed('HPE_INVALID_CONSTANT');
     return end;
   }
 
-  #takeLine(line: string, hasCr: boolean): void {
+  #parseLine(line: string, hasCr: boolean): void {
     switch (this.#part) {
       case 'status':
-        if (line !== '') this.#takeStatusLine(line);
+        if (line !== '') this.#parseStatusLine(line);
         break;
       case 'size':
         this.#missingBytes = Number.parseInt(CHUNK_SIZE.exec(line)?.[1] ?? '', 16);
@@ -122,7 +127,7 @@ export class ResponseReader {
     }
   }
 
-  #takeStatusLine(line: string): void {
+  #parseStatusLine(line: string): void {
     const parts = STATUS_LINE.exec(line);
     if (parts === null) throw malformed(line.startsWith(PROTOCOL) ? 'HPE_INVALID_STATUS' : 'HPE_INVALID_CONSTANT');
     this.#statusLine = parts;
@@ -144,7 +149,7 @@ export class ResponseReader {
     const { length, keepsAlive } = readFraming(fields, version === '1.1');
     if (this.#isForHead || status === 204 || status === 304) {
       this.#part = 'complete';
-      // Some servers send the body anyway.
+      // Such a response has no body, but some servers send one anyway, so reuse the connection only if none can follow.
       this.isReusable = keepsAlive && !this.#isForHead && (length ?? 0) === 0;
     } else {
       this.#missingBytes = typeof length === 'number' ? length : Number.POSITIVE_INFINITY;
@@ -164,7 +169,9 @@ function withoutEmptyCodings(fields: string[]): string[] {
   return fields.filter((_, at) => !isEmptyCoding(at - (at % 2)));
 }
 
-/** A line that begins with a space continues the previous value. */
+/**
+ * Parses a header line, and appends it to `fields`. A line that begins with whitespace continues the previous value.
+ */
 function addField(fields: string[], line: string): void {
   const isFolded = isSpace(line, 0) && fields.length > 0;
   const colon = isFolded ? -1 : line.indexOf(':');
@@ -175,7 +182,10 @@ function addField(fields: string[], line: string): void {
   else fields.push(name, value);
 }
 
-/** `trim` would also remove control characters, and the byte 0xa0 of a UTF-8 sequence. */
+/**
+ * Returns the text from `from` on, without surrounding spaces and tabs. `String.trim` would also remove control
+ * characters, and the byte 0xa0 of a UTF-8 sequence.
+ */
 function trimSpaces(text: string, from: number): string {
   let start = from;
   let end = text.length;
@@ -189,7 +199,7 @@ function isSpace(text: string, at: number): boolean {
 }
 
 interface Framing {
-  /** `undefined` if the head says nothing about it. */
+  /** How the end of the body is found, or `undefined` if the headers do not say. */
   readonly length: number | 'chunked' | 'until-close' | undefined;
   readonly keepsAlive: boolean;
 }
@@ -216,7 +226,7 @@ function readFraming(fields: readonly string[], isHttp11: boolean): Framing {
   return { length: /(?:^|,)[ \t]*chunked$/i.test(coding) ? 'chunked' : 'until-close', keepsAlive };
 }
 
-/** The codes are those of Node's own parser. */
+/** Returns the error for a malformed response. The codes are those of Node's own parser. */
 function malformed(code: string): Error {
   return Object.assign(new Error('the response is malformed'), { code });
 }

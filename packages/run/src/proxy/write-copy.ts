@@ -1,6 +1,10 @@
-/** Copies bytes for a write that may finish later. Allocating a large buffer for each write would cost more than the write. */
+/**
+ * Copies bytes for a socket write that may complete later, so that the front (the proxy that forwards a program's
+ * traffic) can reuse its read buffer. Large copies come from a pool, because allocating a buffer for each write would
+ * cost more than the write itself.
+ */
 
-/** The sizes of reused buffers are powers of two between these. */
+/** The sizes of pooled buffers are the powers of two from `SMALLEST_BYTES` to `LARGEST_BYTES`. */
 const SMALLEST_BYTES = 16_384;
 const LARGEST_BYTES = 262_144;
 const MAX_SPARE_BYTES = 2_097_152;
@@ -9,8 +13,8 @@ const spares = new Map<number, Buffer[]>();
 let spareBytes = 0;
 
 /**
- * Calls `write` with a copy of `bytes`, and returns its result. `write` must call `done` only when nothing reads the
- * copy any more. If it never does, the garbage collector frees the copy.
+ * Calls `write` with a copy of `bytes`, and returns its result. For a pooled copy, `write` also receives `done`, which
+ * it must call only when nothing reads the copy anymore. If it never does, the garbage collector frees the copy.
  */
 export function writeCopy<Result>(bytes: Buffer, write: (copy: Buffer, done?: () => void) => Result): Result {
   if (bytes.length <= SMALLEST_BYTES / 2 || bytes.length > LARGEST_BYTES) return write(Buffer.from(bytes));
@@ -22,13 +26,13 @@ export function writeCopy<Result>(bytes: Buffer, write: (copy: Buffer, done?: ()
   let isLent = true;
   return write(buffer.subarray(0, bytes.length), () => {
     // A second call must not give one buffer to two connections.
-    if (isLent) keep(buffer);
+    if (isLent) returnToPool(buffer);
     isLent = false;
   });
 }
 
-function keep(buffer: Buffer): void {
-  // Otherwise the sizes of earlier traffic would occupy the room forever.
+function returnToPool(buffer: Buffer): void {
+  // Empty a full pool, because buffers in the sizes of earlier traffic would otherwise occupy it forever.
   if (spareBytes + buffer.length > MAX_SPARE_BYTES) {
     spares.clear();
     spareBytes = 0;

@@ -36,7 +36,7 @@ it.each([
   '{{ others }} {{ others | list }} {{others | upper}} {{others|join(",")}} {{Others}} {{other}} {{others',
   '{{Accept}} {{accepted}} {{ sends }}',
   '{{#accept}}{{name}}{{/accept}} {{',
-])('leaves %j to the program', (text) => {
+])('leaves %j unchanged for the program', (text) => {
   expect(fill(`{{send}} ${text}`)).toBe(`abc ${text}`);
 });
 
@@ -81,7 +81,7 @@ it('knows whether a template lists the accepted tokens', () => {
   );
 });
 
-it('never leaves the others empty', () => {
+it('repeats the only token for the filter others, so that the result is never empty', () => {
   const text = '{{send}} {{accept | others | list}}';
   const alone = [{ version: 1, token: 'abc' }] as const;
   expect([fillTemplate(text, alone), listsAcceptedTokens(text)]).toEqual(['abc ["abc"]', true]);

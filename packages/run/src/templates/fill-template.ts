@@ -1,6 +1,10 @@
 /**
- * Renders a template for a program that needs a custom format. A placeholder is `{{NAME | FILTER | …}}`. The program may
- * have templates of its own, so other text in double braces stays, unless it looks like a mistake in one of ours.
+ * Renders a template with the versions of a secret, for a program that needs them in a custom format. It is used for
+ * the token files that the agent writes, and for `rollcall run --template`.
+ *
+ * A placeholder is `{{NAME | FILTER | …}}`. `send` is the token that the program should send, `accept` is each token
+ * that it should accept, and `version` is a token's version number. The program may have a template language of its
+ * own, so other text in double braces is left unchanged, unless it looks like a mistyped placeholder.
  */
 
 import { hash } from 'node:crypto';
@@ -11,18 +15,18 @@ import type { Token } from '../plan.ts';
 import { BCRYPT_MAX_BYTES, bcrypt, loadBcrypt } from './bcrypt.ts';
 
 export interface TemplateOptions {
-  /** With the version, this decides the salt of a hash. It must not depend on a token. */
+  /** Together with the version, determines the salt of a bcrypt hash. It must not depend on a token. */
   readonly saltSeed?: string;
 }
 
 interface Filter {
   readonly apply: (values: readonly string[], argument: string, saltSeeds: readonly string[]) => readonly string[];
   readonly takesArgument?: true;
-  /** The result is safe to write whatever characters the token has. */
+  /** Set if the result is safe to write, whatever characters the token contains. */
   readonly escapes?: true;
-  /** Makes one text of all accepted tokens, so the line is not repeated. */
+  /** Set if the filter combines all tokens into one text, so that the line is not repeated. */
   readonly joins?: true;
-  /** Takes a part of the token, so only the characters of that part matter. */
+  /** Set if the filter extracts a part of the token, so that only the characters of that part must be safe. */
   readonly selects?: true;
 }
 
@@ -48,21 +52,28 @@ interface Placeholder {
 
 type Line = readonly (string | Placeholder)[];
 
-/** Call this before `fillTemplate`. It loads only the libraries that the template needs, to save memory. */
+/**
+ * Loads the libraries that the template's filters need, and no others, to save memory. Call it before `fillTemplate`.
+ * `beforeLoad` runs only if a library is about to be loaded.
+ */
 export async function loadFilters(text: string, beforeLoad?: () => void): Promise<void> {
   if (/\|\s*bcrypt/.test(text)) await loadBcrypt(beforeLoad);
 }
 
 /**
- * `accept` starts with the token to send. A line with `{{accept}}` is repeated for each of its tokens,
- * with `{{version}}` set to that token's version. Throws `token_file_template_unusable`.
+ * Returns the template `text` with its placeholders filled in. `accept` lists the accepted tokens, beginning with the
+ * token to send. A line with `{{accept}}` is repeated for each token, with `{{version}}` set to that token's version,
+ * unless a filter joins the tokens. `{{accept | others}}` omits the token to send, unless it is the only one.
+ *
+ * Throws `token_file_template_unusable` if the template is invalid, or if any accepted token cannot be written. A token
+ * with characters other than letters, digits and `_.+/=-` needs a filter that escapes it.
  */
 export function fillTemplate(
   text: string,
   accept: readonly [Token, ...Token[]],
   options: TemplateOptions = {},
 ): string {
-  // A program that splits an empty text gets an empty key, with which anyone can sign. So `others` repeats the key instead.
+  // Never leave `others` empty: a program that splits an empty text obtains an empty key, with which anyone can sign.
   const others = accept.length > 1 ? accept.slice(1) : accept;
   const named = (name?: string): readonly Token[] =>
     name === 'accept' ? accept : name === 'others' ? others : [accept[0]];
@@ -86,7 +97,7 @@ export function fillTemplate(
   };
   const fill = (part: Line[number], of: Token): readonly string[] => {
     if (typeof part === 'string') return [part];
-    // A filter may refuse the next token to send, which must also show before the switch.
+    // Apply the filters to the other tokens too, so that a filter that rejects the next token fails before the switch.
     if (part.name === 'send') for (const next of accept.slice(1)) filter(part, [next]);
     return filter(part, part.name === 'version' || repeatsLine(part) ? [of] : named(part.name));
   };
@@ -95,13 +106,16 @@ export function fillTemplate(
       line.flatMap((part) => fill(part, of)).join(''),
     );
     // Many editors save the last line without a line break. A token at its end must not run into the next copy.
-    const isOpen = line.at(-1) === '' && !/^[\s,;|:]/.test(copies[0] ?? '');
-    return copies.join(isOpen ? '\n' : '');
+    const needsLineBreak = line.at(-1) === '' && !/^[\s,;|:]/.test(copies[0] ?? '');
+    return copies.join(needsLineBreak ? '\n' : '');
   };
   return parse(text).map(fillLine).join('');
 }
 
-/** Throws like `fillTemplate`. */
+/**
+ * Returns whether the template contains an `accept` placeholder. Throws `token_file_template_unusable` if it is
+ * invalid.
+ */
 export function listsAcceptedTokens(text: string): boolean {
   return parse(text).flatMap(placeholdersOf).some(isList);
 }
@@ -118,13 +132,17 @@ function repeatsLine(part: Placeholder): boolean {
   return isList(part) && !part.steps.some(({ joins }) => joins);
 }
 
-/** `{{literal "TEXT"}}`, or a word in double braces with any filters. It may lack its closing braces. */
+/**
+ * Matches `{{literal "TEXT"}}`, or a word in double braces with up to 8 filters, even if the closing braces are
+ * missing.
+ */
 const BRACED = /\{\{\s*(?:literal\s+"([^"]*)"\s*\}\}|(\w+)\s*(?=[|}]|$)((?:\|\s*\w+\s*(?:"[^"]*"\s*)?){0,8})(\}\})?)/g;
 
 const STEP = /\|\s*(\w+)\s*(?:"([^"]*)")?/g;
 
 function parse(text: string): readonly Line[] {
-  // `{{ version }}` is common in other template languages. It is ours only if a token is written in that style too.
+  // `{{ version }}` with spaces is common in other template languages. If the template writes its tokens only in the
+  // compact style (`{{send}}`), then only `{{version}}` is a placeholder.
   const isCompact = /\{\{(?:send|accept)\}\}/.test(text) && !/\{\{(?!\w+\}\})\s*(?:send|accept)\s*[|}]/.test(text);
   const lines = text.split(/(?<=\n)/).map((line, index) => parseLine(line, index + 1, isCompact));
   if (/\{\{|\{\s*(?:send|accept)\s*\}/.test(text) && lines.flat().every((part) => typeof part === 'string'))
@@ -132,16 +150,19 @@ function parse(text: string): readonly Line[] {
   return lines;
 }
 
-/** Errors quote nothing but misspelled names, because a template may contain other secrets. */
+/**
+ * Splits a line into text and placeholders. Errors quote only misspelled names, because a template may contain other
+ * secrets.
+ */
 function parseLine(line: string, number: number, isCompact: boolean): Line {
   const parts: Line[number][] = [];
   let end = 0;
   for (const match of line.matchAll(BRACED)) {
     const [whole, literal, name = '', pipeline = '', closing] = match;
-    const meant = meantBy(name);
+    const meant = findIntendedName(name);
     if (literal === undefined) {
       if (meant === undefined || (name === 'version' && isCompact && whole !== '{{version}}')) continue;
-      // Beside `{{send}}`, a similar word in another style belongs to the program.
+      // In a compact template, a similar word in another style belongs to the program's own template language.
       if (meant !== name && isCompact && !/^\{\{(?!accepted)[a-z]+\}\}$/.test(whole)) continue;
       if (meant !== name)
         throw unusable(
@@ -163,7 +184,7 @@ function parseLine(line: string, number: number, isCompact: boolean): Line {
   return [...parts, line.slice(end)];
 }
 
-/** The filter `others` chooses tokens instead of changing them, so it counts as a name. */
+/** Parses a placeholder. `accept | others` becomes the name `others`, because that filter only selects tokens. */
 function parsePlaceholder(name: string, pipeline: string, number: number): Placeholder {
   const rest = name === 'accept' ? pipeline.replace(/^\|\s*others\s*(?=\||$)/, '') : pipeline;
   return { name: rest === pipeline ? name : 'others', steps: parseSteps(rest, number) };
@@ -179,20 +200,20 @@ function parseSteps(pipeline: string, number: number): Placeholder['steps'] {
   });
 }
 
-/** Close to our names, but more likely a keyword or variable of another program. */
+/** Words that resemble a placeholder name, but are more likely a keyword or variable of another program. */
 const OTHER_WORDS = /^(?:end|seed|sent|spend|accent|versions?)$/;
 
-/** The name that the word is, or is a misspelling of. */
-function meantBy(word: string): string | undefined {
+/** Returns the placeholder name that `word` equals or misspells, or `undefined` for an unrelated word. */
+function findIntendedName(word: string): string | undefined {
   const lower = word.toLowerCase();
   if (lower === 'accepted') return 'accept';
   return ['send', 'accept', 'version'].find(
-    (name) => word === name || (!OTHER_WORDS.test(lower) && isWithinOneSlip(lower, name)),
+    (name) => word === name || (!OTHER_WORDS.test(lower) && isWithinOneTypo(lower, name)),
   );
 }
 
-/** One letter is wrong, added or missing, or two are swapped. */
-function isWithinOneSlip(word: string, name: string): boolean {
+/** Returns whether the words differ by at most one wrong, added or missing letter, or by two swapped neighbors. */
+function isWithinOneTypo(word: string, name: string): boolean {
   let same = 0;
   while (same < name.length && word[same] === name[same]) same += 1;
   const a = word.slice(same);

@@ -1,8 +1,15 @@
-/** Reads the offer from the first bytes of a caller (RFC 8446, section 4.1.2). Anyone can send these bytes. */
+/**
+ * Parses a TLS ClientHello (RFC 8446, section 4.1.2) into an "offer": the server name, protocols, TLS versions, ciphers
+ * and groups that the caller proposes. A front (the proxy that receives a server's connections) repeats the offer to a
+ * server that terminates TLS itself. The input is untrusted, because anyone can connect.
+ */
 import { isIP } from 'node:net';
 import { CIPHERS, GROUPS, type Offer, VERSIONS } from './offer.ts';
 
-/** `plain`: the caller does not speak TLS. `unusable`: its ClientHello is malformed, or has no known version or cipher. */
+/**
+ * The caller's offer, or why there is none. `incomplete`: more bytes are needed. `plain`: the caller does not speak
+ * TLS. `unusable`: the ClientHello is malformed or too large, or contains no known TLS version or cipher.
+ */
 export type Hello = Offer | 'incomplete' | 'plain' | 'unusable';
 
 const HANDSHAKE_RECORD = 22;
@@ -16,7 +23,9 @@ const TLS_1_0 = 0x0301;
 const TLS_1_2 = 0x0303;
 const EXTENSION = { name: 0, groups: 10, protocols: 16, versions: 43 } as const;
 
-/** Returns the offer of a ClientHello, without the values that Rollcall does not know. Never throws. */
+/**
+ * Parses all bytes that a caller has sent so far. An offer omits the values that Rollcall does not know. Never throws.
+ */
 export function readHello(bytes: Buffer): Hello {
   if (bytes.length > 0 && bytes[0] !== HANDSHAKE_RECORD) return 'plain';
   let message = Buffer.alloc(0);
@@ -61,9 +70,9 @@ function readOffer(body: Reader): Offer | undefined {
   const name = names?.number(1) === 0 ? names.vector(2).text() : undefined;
   if (name !== undefined && !/^[!-~]{1,255}$/.test(name)) return undefined;
   return {
-    // Some clients send an address as the name, which Node refuses to do.
+    // Some clients send an IP address as the server name, which Node refuses to repeat.
     name: name === undefined || isIP(name) !== 0 ? undefined : name,
-    // Browsers add a reserved value that changes with each connection (RFC 8701).
+    // Drop the reserved values that browsers add, which change with each connection (RFC 8701).
     protocols: protocols?.list((one) => one.vector(1).text()).filter((one) => /^[a-z][!-~]*$/i.test(one)) ?? [],
     minVersion,
     maxVersion,
@@ -76,7 +85,7 @@ function namesOf(numbers: readonly number[], table: ReadonlyMap<number, string>)
   return [...new Set(numbers.flatMap((number) => table.get(number) ?? []))];
 }
 
-/** Each method throws if the bytes end too early. */
+/** Reads TLS structures from a buffer in sequence. Each method throws if too few bytes remain. */
 class Reader {
   #rest: Buffer;
 
@@ -99,7 +108,7 @@ class Reader {
     return this.take(bytes).readUIntBE(0, bytes);
   }
 
-  /** Reads a length of this many bytes, and the content after it. */
+  /** Reads a length field of `lengthBytes` bytes, and returns a reader for the content that follows it. */
   vector(lengthBytes: number): Reader {
     return new Reader(this.take(this.number(lengthBytes)));
   }

@@ -1,4 +1,8 @@
-/** Opens TLS connections to a server: to learn how it answers an offer, or to send it requests. */
+/**
+ * Opens TLS connections from a front (the proxy that receives a server's connections) to a server that terminates TLS
+ * itself: to learn how the server answers an offer, or to send it requests. An "offer" is what a client proposes in its
+ * ClientHello: the server name, protocols, TLS versions, ciphers and groups.
+ */
 import type { X509Certificate } from 'node:crypto';
 import { Socket } from 'node:net';
 import { type ConnectionOptions, connect, type EphemeralKeyInfo, type TLSSocket } from 'node:tls';
@@ -9,7 +13,10 @@ import { clientContextOf } from './contexts.ts';
 
 const MAX_CHAIN = 16;
 
-/** Completes a handshake with this offer, sends no data, and closes the connection. Never rejects. */
+/**
+ * Performs a handshake with this offer, closes the connection without sending data, and resolves to the server's
+ * response. Resolves to `silent` after `timeoutMs`, and never rejects. It does not verify the certificate.
+ */
 export function askHandshake(to: Address, offer: Offer, timeoutMs: number): Promise<Handshake> {
   const { promise, resolve } = Promise.withResolvers<Handshake>();
   let socket: TLSSocket;
@@ -20,8 +27,9 @@ export function askHandshake(to: Address, offer: Offer, timeoutMs: number): Prom
   }
   const timer = setTimeout(() => socket.destroy(), timeoutMs).unref();
   let staple: Buffer | undefined;
-  // A client has shared signature algorithms only after a CertificateRequest. With TLS 1.2, a server that requires a
-  // certificate fails the handshake, so the last chance to see that request is when the keys are derived.
+  // Detects a request for a client certificate: a client has shared signature algorithms only after a
+  // CertificateRequest. With TLS 1.2, a server that requires a certificate fails the handshake, so the last chance to
+  // detect the request is when the keys are derived (the `keylog` event).
   const checkForRequest = (): void => {
     if (!socket.destroyed && socket.getSharedSigalgs().length > 0) resolve({ kind: 'client_certificate' });
   };
@@ -45,8 +53,8 @@ export function askHandshake(to: Address, offer: Offer, timeoutMs: number): Prom
 }
 
 /**
- * Returns a connection that emits `secureConnect` only if `isTrusted` accepts the server's certificate. Otherwise it fails
- * before any data has left. `protocol` is the only one that it offers.
+ * Returns a connection that emits `secureConnect` only if `isTrusted` accepts the server's certificate. Otherwise it
+ * fails with `ERR_SERVER_KEY` before any application data is sent. `protocol` is the only ALPN protocol that it offers.
  */
 export function connectTrusted(
   to: Address,
@@ -56,7 +64,8 @@ export function connectTrusted(
 ): TLSSocket {
   const socket = open(to, offer, { ALPNProtocols: protocol === undefined ? [] : [protocol] });
   const emit = socket.emit.bind(socket) as (event: string, ...args: unknown[]) => boolean;
-  // `checkServerIdentity` runs only for a chain with a trusted root, and a listener could not stop the other listeners.
+  // Intercept `emit`, because `checkServerIdentity` runs only for a chain with a trusted root, and an event listener
+  // could not prevent the other listeners from running.
   socket.emit = (event: string, ...args: unknown[]): boolean => {
     if (event !== 'secureConnect') return emit(event, ...args);
     const certificate = socket.getPeerX509Certificate();
@@ -83,6 +92,7 @@ function isRefusal(code: string): boolean {
   return code === 'EPROTO' || (code.startsWith('ERR_SSL_') && !code.includes('EOF'));
 }
 
+/** Returns what the server chose and presented in the handshake, or `undefined` if it presented no certificate. */
 function readTerms(socket: TLSSocket, staple: Buffer | undefined): Terms | undefined {
   const own = socket.getPeerX509Certificate();
   if (own === undefined) return undefined;

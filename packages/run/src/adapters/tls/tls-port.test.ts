@@ -200,7 +200,7 @@ it.each(['http/1.1', 'h2'])('sends no byte of %s to a server with another key', 
   expect(received).toEqual([]);
 });
 
-it('leaves a name with another key to the server and reports it, or refuses it if no caller may bypass the front', async () => {
+it('passes through and reports a name with another key, or refuses it if no caller may bypass the front', async () => {
   const pair = createPair();
   const other = createPair();
   const contexts = new Map([['other.test', createSecureContext(other)]]);

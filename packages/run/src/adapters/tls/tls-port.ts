@@ -1,6 +1,10 @@
 /**
- * One port of a front whose server terminates TLS itself. The front has no TLS settings of its own: it repeats each
- * caller's offer to the server, and gives the caller the server's answer. `tls/handshake.ts` says when it cannot.
+ * Handles one port of a front (the proxy that receives a server's connections) whose server terminates TLS itself. The
+ * front has no TLS settings of its own. It repeats each caller's "offer" (the content of the ClientHello) to the
+ * server, and completes the caller's handshake with the server's choices, certificate and key.
+ *
+ * `tls/handshake.ts` decides when that is impossible. The front then reports a problem, and connects the caller
+ * directly to the server if `mayBypass` allows it, or else refuses the caller.
  */
 import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -15,10 +19,11 @@ import { connectTrusted } from './connect-tls.ts';
 import { type Answer, ServerAnswers } from './server-answers.ts';
 
 export interface TlsPortParts {
-  /** Where the front sends its own requests, and the server name that they have. */
+  /** The address to which the front sends its own requests. */
   readonly to: Address;
+  /** The TLS server name of the front's own requests. */
   readonly name: string | undefined;
-  /** Returns where a caller's connection was going. */
+  /** Returns the original destination of a caller's connection. */
   readonly targetOf: (caller: CallerSocket) => Address;
   readonly keys: Pick<ServerKeys, 'find'>;
   /** Whether callers may reach the server unchecked, as they would while the front is down. */
@@ -28,17 +33,20 @@ export interface TlsPortParts {
   readonly testIntervalMs?: number;
 }
 
-/** An offer for which the front cannot stand in for the server. */
+/** An offer for which the front cannot complete the handshake in the server's place. */
 interface Finding {
   readonly to: Address;
   readonly offer: Offer;
   readonly cause: string;
 }
 
-/** A property, because a session of HTTP/2 shows its socket only through a proxy object. */
+/**
+ * Stores the offer on a socket. It is a property, because an HTTP/2 session exposes its socket only through a proxy.
+ */
 const OFFER = Symbol('offer');
 type Decrypted = CallerSocket & { readonly [OFFER]?: Offer; readonly alpnProtocol?: TLSSocket['alpnProtocol'] };
 
+/** How long a caller may take to send its complete ClientHello. */
 const HELLO_MS = 60_000;
 const RETRY_MS = 100;
 const TEST_INTERVAL_MS = 10_000;
@@ -46,17 +54,18 @@ const MAX_FINDINGS = 16;
 /** A fatal alert of the type `handshake_failure`. */
 const REFUSAL = Buffer.from([21, 3, 3, 0, 2, 2, 40]);
 
+/** Implements `ServerTls` for one port. */
 export class TlsPort implements ServerTls {
-  /** For the front's own requests. */
+  /** The server's address for the front's own requests, which use TLS. */
   readonly to: Address;
   readonly #parts: TlsPortParts;
   readonly #ownOffer: Offer;
   readonly #answers: ServerAnswers;
   readonly #findings = new Map<string, Finding>();
-  /** The callers that reach the server unchecked, each with the cause. */
+  /** The callers that are connected directly to the server, unchecked, each with the reason. */
   readonly #bypassing = new Map<Socket, string>();
   #reception: Reception | undefined;
-  #held = 0;
+  #heldCount = 0;
   #nextTestMs = 0;
 
   constructor(parts: TlsPortParts) {
@@ -68,10 +77,15 @@ export class TlsPort implements ServerTls {
     );
   }
 
+  /** The reason why the front cannot serve some callers itself, or `undefined` if there is none. */
   get problem(): string | undefined {
     return this.#findings.values().next().value?.cause ?? this.#bypassing.values().next().value;
   }
 
+  /**
+   * Reads a new connection's first bytes, and then handles its handshake. Plain HTTP is passed to `reception`
+   * unchanged, and an unusable ClientHello is refused.
+   */
   accept(caller: Socket, reception: Reception): void {
     this.#reception = reception;
     caller.on('error', () => undefined);
@@ -86,24 +100,30 @@ export class TlsPort implements ServerTls {
     });
   }
 
+  /** Returns the address for this caller's requests. If the caller uses TLS, the address repeats the caller's offer. */
   targetOf(caller: Decrypted): Address {
     const to = this.#parts.targetOf(caller);
     const offer = caller[OFFER];
     const agreed = caller.alpnProtocol || undefined;
-    // A caller that has agreed on HTTP/2 can still send HTTP/1, and the server must expect what it gets.
+    // A caller that negotiated HTTP/2 can still send HTTP/1, so negotiate the protocol that the server will receive.
     return offer === undefined ? to : this.#secure(to, offer, (protocol) => (agreed === 'h2' ? protocol : agreed));
   }
 
+  /**
+   * Disconnects the callers that bypass the front once that is no longer allowed. Every 10 seconds by default, it also
+   * tests the server with the front's own offer and with each offer that had a problem.
+   */
   poll(): void {
     const { to, mayBypass, testIntervalMs = TEST_INTERVAL_MS } = this.#parts;
     if (!mayBypass()) for (const caller of this.#bypassing.keys()) caller.destroy();
     if (performance.now() < this.#nextTestMs) return;
     this.#nextTestMs = performance.now() + testIntervalMs;
-    // Without callers, this is also how the front learns of a renewed key while the file still contains it.
+    // Without callers, this test is also how the front learns of a renewed key while the key file still contains it.
     for (const one of [{ to, offer: this.#ownOffer }, ...this.#findings.values()])
       this.#ask(one.to, one.offer).catch(warnAbout);
   }
 
+  /** Completes, passes through or refuses the caller's handshake, depending on the server's answer to the offer. */
   async #answer(caller: Socket, offer: Offer, reception: Reception): Promise<void> {
     const { targetOf, mayBypass } = this.#parts;
     const answer = await this.#awaitAnswer(caller, offer, reception);
@@ -120,20 +140,23 @@ export class TlsPort implements ServerTls {
     else refuse(caller);
   }
 
-  /** Holds a caller whose offer the server has never answered, for as long as the front holds requests. */
+  /**
+   * Resolves to the server's answer to the offer. If the server is silent and has never answered this offer, it retries
+   * for as long as the front is holding requests, within the hold limit and the hold timeout.
+   */
   async #awaitAnswer(caller: Socket, offer: Offer, { isHolding }: Reception): Promise<Answer> {
     const { targetOf, holdLimit, holdTimeoutMs } = this.#parts;
-    // Other callers share the answer, so the server must not take this handshake for one of this caller.
+    // Other callers share the answer, so the server must not attribute this handshake to this caller's address.
     const { localAddress = '', remotePort = 0 } = caller;
     const to = targetOf({ localAddress, remoteAddress: localAddress, remotePort });
     for (const untilMs = performance.now() + holdTimeoutMs; ; ) {
       const wasHolding = isHolding();
       const answer = await this.#ask(to, offer);
-      const mayWait = (wasHolding || isHolding()) && this.#held < holdLimit && performance.now() < untilMs;
+      const mayWait = (wasHolding || isHolding()) && this.#heldCount < holdLimit && performance.now() < untilMs;
       if (answer.kind !== 'silent' || !mayWait || caller.destroyed) return answer;
-      this.#held += 1;
+      this.#heldCount += 1;
       await sleep(RETRY_MS);
-      this.#held -= 1;
+      this.#heldCount -= 1;
     }
   }
 
@@ -149,6 +172,7 @@ export class TlsPort implements ServerTls {
     return answer;
   }
 
+  /** Returns `to` with a TLS connector that trusts only a certificate whose private key the front has. */
   #secure(to: Address, offer: Offer, choose: (protocol: string) => string | undefined): Address {
     const isTrusted: Parameters<typeof connectTrusted>[3] = (one) => this.#parts.keys.find(one) !== undefined;
     const connect = (protocol: string): Socket => connectTrusted(to, offer, choose(protocol), isTrusted);
@@ -162,17 +186,20 @@ function describeFinding({ name }: Offer, reason: string): string {
   return `${callers}, it ${reason}`;
 }
 
-/** Reads a caller's first bytes, and leaves them to be read again. */
+/**
+ * Reads a caller's first bytes until they can be classified, puts them back to be read again, and calls `onHello`.
+ * Destroys the connection if the caller closes it first, or takes longer than `HELLO_MS`.
+ */
 function awaitHello(caller: Socket, onHello: (hello: Exclude<Hello, 'incomplete'>) => void): void {
-  let begun = Buffer.alloc(0);
+  let received = Buffer.alloc(0);
   const giveUp = (): void => void caller.destroy();
   const timer = setTimeout(giveUp, HELLO_MS).unref();
   const onData = (chunk: Buffer): void => {
-    begun = Buffer.concat([begun, chunk]);
-    const hello = readHello(begun);
+    received = Buffer.concat([received, chunk]);
+    const hello = readHello(received);
     if (hello === 'incomplete') return;
     clearTimeout(timer);
-    caller.off('end', giveUp).off('data', onData).pause().unshift(begun);
+    caller.off('end', giveUp).off('data', onData).pause().unshift(received);
     onHello(hello);
   };
   caller
