@@ -217,7 +217,8 @@ export function fatesOf({ role, isAside, server, hasDisabledVersion, isStopping,
   if (isAside) return { present: 'pass', absent: 'pass' };
   const absent = role === 'guards' || hasDisabledVersion ? 'refuse' : 'pass';
   const isImpaired = server === 'stuck' || path === 'partly_broken';
-  if (isStopping || path === 'broken' || (isImpaired && absent === 'pass')) return { present: absent, absent };
+  const actsAsAbsent = isStopping || path === 'broken' || (isImpaired && absent === 'pass');
+  if (actsAsAbsent) return { present: absent, absent };
   // While the server is gone, a front that checks tokens refuses connections. Otherwise, the first callers of a
   // returning server would reach it unobserved.
   return { present: server !== 'gone' ? 'divert' : role === 'holds' ? 'pass' : 'refuse', absent };

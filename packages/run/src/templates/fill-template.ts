@@ -161,7 +161,8 @@ function parseLine(line: string, number: number, isCompact: boolean): Line {
     const [whole, literal, name = '', pipeline = '', closing] = match;
     const meant = findIntendedName(name);
     if (literal === undefined) {
-      if (meant === undefined || (name === 'version' && isCompact && whole !== '{{version}}')) continue;
+      const belongsToProgram = meant === undefined || (name === 'version' && isCompact && whole !== '{{version}}');
+      if (belongsToProgram) continue;
       // In a compact template, a similar word in another style belongs to the program's own template language.
       if (meant !== name && isCompact && !/^\{\{(?!accepted)[a-z]+\}\}$/.test(whole)) continue;
       if (meant !== name)
