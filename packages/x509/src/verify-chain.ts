@@ -96,7 +96,10 @@ function readLink(der: Uint8Array, reason: ChainReason, refuse: (reason: ChainRe
   }
 }
 
-/** The start of a SubjectPublicKeyInfo with the named curve P-256 or P-384. OpenSSL also accepts explicit parameters. */
+/**
+ * Matches the start of a SubjectPublicKeyInfo, in hex, with the named curve P-256 or P-384. This check is needed
+ * because OpenSSL also accepts explicit curve parameters.
+ */
 const SUPPORTED_KEY = /^(3059301306072a8648ce3d020106082a8648ce3d030107|3076301006072a8648ce3d020106052b81040022)/;
 
 function hasSupportedKey({ parsed }: Link): boolean {

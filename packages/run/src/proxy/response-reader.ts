@@ -60,7 +60,9 @@ export class ResponseReader {
     return this.#fields;
   }
 
-  /** Parses the next bytes, and keeps no reference to them. Throws an error with a code `HPE_…` if they are malformed. */
+  /**
+   * Parses the next bytes, and keeps no reference to them. Throws an error with a code `HPE_…` if they are malformed.
+   */
   read(bytes: Buffer): void {
     let at = 0;
     while (at < bytes.length && !this.isComplete && !this.#isStopped) {
