@@ -124,8 +124,8 @@ export function withTrait(memory: UnitMemory, trait: UnitTrait | undefined): Uni
 }
 
 /**
- * Returns the memory without what the agent knew about the current run, because an operator may edit and restart a paused
- * unit. After the pause, the unit has loaded a file only if it started after that file's last change.
+ * Returns the memory without what the agent knew about the current run, because an operator may edit and restart a
+ * paused unit. After the pause, the unit has loaded a file only if it started after that file's last change.
  */
 export function forgetRun(memory: UnitMemory): UnitMemory {
   return { ...memory, state: IDLE, seen: {}, run: undefined, settings: undefined, versionsAtExit: undefined };

@@ -1,4 +1,12 @@
-/** The entry point of a front's own unit. It installs the diversion as root, and gives that up before it takes a connection. */
+/**
+ * The entry point of a front's own systemd unit. A front is a small proxy to which the kernel diverts the connections
+ * for a server's ports, so that it can hold requests while the server restarts, and optionally check their tokens. The
+ * last argument is the path of the plan that `service connect` has written.
+ *
+ * The process tests that the kernel supports the diversion, opens its control socket for the agent's instructions, and
+ * installs the diversion as root. It then drops root privileges before it accepts any connection. From then on,
+ * `divert/beside.ts` controls it.
+ */
 import { existsSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { errorTable, RollcallError } from '@rollcall/core/errors';
@@ -24,21 +32,22 @@ import { tuneForForwarding } from './system/v8-flags.ts';
 
 type Follow = (order: Order) => FrontState;
 
-const END_LOOK_MS = 50;
+const END_POLL_MS = 50;
 
 async function main(): Promise<void> {
   const plan = JSON.parse(readFileSync(process.argv.at(-1) ?? '', 'utf8')) as FrontPlan;
   tuneForForwarding();
   if (!plan.isOnDemand) shrinkWhenQuiet();
   const failure = await tryDiversion();
-  // A running front reports a broken path to its server, and recovers as soon as that is repaired.
+  // A broken path to the server is not fatal. The running front reports it, and recovers once it is repaired.
   if (failure !== undefined && !failure.isDiverted) throw new RollcallError(failure.code, { cause: failure.cause });
   const createFront = await loadFront(plan);
   const check = plan.check && new (await import('./divert/token-check.ts')).TokenCheck(plan.check);
   const tls = plan.tlsKey === undefined ? undefined : await import('./tls/with-server-tls.ts');
-  // The reader of the key starts first, so that it inherits nothing of the diversion.
+  // Start the reader of the TLS key first, so that it inherits nothing of the diversion.
   const withServerTls = tls?.prepareServerTls(plan, () => fates.absent === 'pass');
-  let [follow, lastOrder]: [Follow?, Order?] = [];
+  let follow: Follow | undefined;
+  let lastOrder: Order | undefined;
   const getReady = async (): Promise<void> => {
     await takeOrders(plan.front, (order) => {
       lastOrder = order;
@@ -48,9 +57,10 @@ async function main(): Promise<void> {
   };
   const isInContainer = isComposeUnit(plan.unit);
   const run = isInContainer ? await awaitContainer(plan.unit, getReady) : runOfUnit(plan.unit);
-  // Without pins, the kernel ends the diversion with this process, however that ends.
+  // Pins keep the diversion in the kernel after this process exits. Without them, any exit removes the diversion.
   const pins = plan.isOnDemand ? undefined : pinsOf(plan.front);
-  // Only when it is connected does a server run before its first lasting front.
+  // In a trial, callers reach the server directly until the front works with it. A server runs before its first
+  // permanent front only when it is first connected.
   const isTrial = (pins === undefined || !existsSync(pins)) && run.isEarlier;
   const listeners = plan.ports.map((own) => ({ own, ...openListener() }));
   const standing = {
@@ -105,32 +115,35 @@ async function main(): Promise<void> {
   process.setgid?.(plan.user);
   process.setuid?.(plan.user);
   if (process.geteuid?.() === 0) throw new RollcallError('front_unsupported', { cause: `${plan.user} is root` });
-  // An error in one request must not end the others.
+  // An error in one request must not terminate the others.
   process.on('uncaughtException', warnAbout);
-  // From the removal of the package, which cannot write an order.
+  // The package's removal script sends this signal, because it cannot write to the control socket.
   process.on('SIGUSR2', () => beside.follow({ step: 'leave', invocation: '', versions: {}, isFromCommand: true }));
   const end = (): Promise<void> => beside.stop().finally(() => process.exit(0));
   process.once('SIGTERM', () => void end());
   await front.listen();
-  if (isInContainer) void endWith(run, front);
+  if (isInContainer) void exitWithContainer(run, front);
   if ((await beside.run()) === 'lost') throw new RollcallError('front_lost_port');
   await end();
 }
 
-/** A front is ready before its container starts, so that it can divert before the server listens. */
+/**
+ * Reports that the front is ready, and then waits for the container and enters it. The front must be ready before its
+ * container starts, so that it can divert the port before the server listens.
+ */
 async function awaitContainer(unit: string, getReady: () => Promise<void>): Promise<ServerRun> {
   const { enterContainer } = await import('./divert/enter-container.ts');
   await getReady();
   return enterContainer(unit);
 }
 
-/** Only root can enter the next container, so systemd starts another front. */
-async function endWith(run: ServerRun, front: Front): Promise<void> {
-  while (run.invocation() !== '') await sleep(END_LOOK_MS);
+/** Exits when the container has stopped. Only root can enter the next container, so systemd starts a new front. */
+async function exitWithContainer(run: ServerRun, front: Front): Promise<void> {
+  while (run.invocation() !== '') await sleep(END_POLL_MS);
   await front.close(false).finally(() => process.exit(0));
 }
 
-/** Each is loaded only if it is needed, to save memory. */
+/** Returns a factory for the kind of front that the plan needs. Only that kind's module is loaded, to save memory. */
 async function loadFront(plan: FrontPlan): Promise<(ports: readonly [Port, ...Port[]]) => Front> {
   const { holdLimit, holdTimeoutMs, check } = plan;
   if (check === undefined) {

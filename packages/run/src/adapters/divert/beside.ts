@@ -1,4 +1,14 @@
-/** Runs a front beside a server that systemd or Docker supervises, and does what `nextAction` decides. */
+/**
+ * Controls a front that runs as its own process, beside a server that systemd or Docker supervises. A front is a small
+ * proxy to which the kernel diverts the connections for the server's ports, so that it can hold requests while the
+ * server restarts, and optionally check their tokens. `front-main.ts` creates one `Beside` for the process.
+ *
+ * The class combines the agent's latest instruction (`Order`) with the state of the server, and performs the action
+ * that `nextAction` returns. It also sets the "fates", which tell the kernel whether to divert, pass or refuse new
+ * connections. A run is one execution of the server, identified by its invocation id. During a trial, callers still
+ * reach the server directly, until the new front has shown that it works with the server. A front on demand runs only
+ * for the duration of a restart.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   type Action,
@@ -28,55 +38,70 @@ import type { ServerRun } from './server-run.ts';
 import type { TokenCheck } from './token-check.ts';
 import type { WatchedPort } from './watch-ports.ts';
 
+/** The components that a `Beside` controls. */
 export interface Parts {
   readonly front: Front;
   readonly run: ServerRun;
   readonly ports: readonly WatchedPort[];
   /** The server's first port. */
   readonly to: Address;
+  /** Reads the tokens and finds the server's version. `undefined` for a front that only holds requests. */
   readonly check: TokenCheck | undefined;
   readonly setFates: (fates: Readonly<Record<Family, Fates>>) => void;
 }
 
 const POLL_MS = { serving: 200, otherwise: 25, ports: 1_000 } as const;
 const URGENT_DRAIN_MS = 2_000;
-/** Between two versions that no request tells apart, only the agent can choose. It follows a new front at once. */
+/**
+ * How long a new front waits for its first instruction if no test request can tell which version the server uses. Only
+ * the agent knows the version then, and it normally contacts a new front immediately.
+ */
 const FIRST_ORDER_MS = 5_000;
-/** A server that was running before the front needs no time to load. */
+/**
+ * The time limit for readiness in a trial. It is short because a server that was already running has nothing to load.
+ */
 const TRIAL_MS = 5_000;
-/** A handshake that the kernel has diverted needs the front's listener. TCP repeats a lost step of it after a second. */
+/**
+ * How long a front on demand keeps listening after it stops diverting. A TCP handshake that was already diverted still
+ * needs the listener, and TCP repeats a lost step of it after a second.
+ */
 const HANDSHAKE_MS = 1_500;
 const NO_TOKEN = { version: 0, token: '' };
 
+/**
+ * Returns what a front does: it only `holds` requests, checks tokens on a port that it `shares` with callers that have
+ * other credentials, or `guards` the port by refusing callers without a valid token.
+ */
 export function roleOf({ check }: FrontPlan): Standing['role'] {
   return check === undefined ? 'holds' : check.sharesPort ? 'shares' : 'guards';
 }
 
+/** The control loops of one front. Call `run` once, and pass each instruction to `follow`. */
 export class Beside {
   readonly #plan: FrontPlan;
   readonly #parts: Parts;
   readonly #startedAtMs = performance.now();
-  /** `sinceMs` is when its step began. */
+  /** The latest instruction. `atMs` is when it arrived, and `sinceMs` is when its step began. */
   #order: { readonly given: Order; readonly atMs: number; readonly sinceMs: number } | undefined;
   #heardAtMs = this.#startedAtMs;
   #isTrial: boolean;
   #isStopping = false;
   #stopped: Promise<void> | undefined;
   #isListening = false;
-  /** Around the end and the start of a container, callers must turn to another instance. */
+  /** Set around the stop and the start of a container, when callers must move to another instance. */
   #isClosing: boolean;
   #server: Standing['server'] = 'expected';
   #served: Served | undefined;
-  /** The run that has, or last had, the traffic. */
+  /** The run that receives, or last received, the traffic. */
   #last:
     | { readonly invocation: string; readonly backend: Backend; readonly isProven: boolean; isEnded?: true }
     | undefined;
-  /** A new run that is worse than the last. Its requests wait for the way back. */
+  /** A new run that checks tokens worse than the previous one. Its requests stay held until the rollback. */
   #rejected: string | undefined;
   #findingSinceMs: number | undefined;
   #obstacle: FrontState['obstacle'];
 
-  /** `isTrial`: callers reach the server directly until the front has worked with it. */
+  /** With `isTrial`, callers reach the server directly until the front has shown that it works with the server. */
   constructor(plan: FrontPlan, parts: Parts, isTrial: boolean) {
     this.#plan = plan;
     this.#parts = parts;
@@ -84,6 +109,10 @@ export class Beside {
     this.#isClosing = parts.run.group !== undefined;
   }
 
+  /**
+   * Records an instruction from the agent or from a command, and returns the front's state. The control loop acts on
+   * the instruction later. Returns an empty state if a front on demand is already stopping.
+   */
   follow(given: Order): FrontState {
     if (this.#isEnding()) return {};
     this.#heardAtMs = performance.now();
@@ -113,23 +142,29 @@ export class Beside {
     };
   }
 
-  /** Returns why the front cannot connect to the server, in this address family or in any. */
+  /**
+   * Returns why the front cannot connect to the server in this address family, or in any family if none is given.
+   * Returns `undefined` if no fault is known.
+   */
   findPathFault(family?: Family): string | undefined {
     return this.#parts.ports.map(({ path }) => path.findFault(family)).find(Boolean);
   }
 
-  /** The server has refused a connection. */
+  /** Makes the front check again whether the server is listening. Call it when the server has refused a connection. */
   doubt(): void {
     this.#isListening = false;
   }
 
-  /** Resolves when the diversion no longer works, or when a front on demand is no longer needed. */
+  /**
+   * Starts the control loops. Resolves to `lost` when the diversion no longer works, or to `spent` when a front on
+   * demand is no longer needed.
+   */
   async run(): Promise<'lost' | 'spent'> {
     const { front, ports, check } = this.#parts;
     const poll = (): void => {
       front.poll(check?.read());
-      const isPassedBy = this.#setFates().IPv4.absent === 'pass' && this.findPathFault() !== undefined;
-      const bypassed = ports.filter(({ hasBypass, hasSideDoor }) => hasBypass || hasSideDoor || isPassedBy);
+      const isBypassedByFault = this.#setFates().IPv4.absent === 'pass' && this.findPathFault() !== undefined;
+      const bypassed = ports.filter(({ hasBypass, hasSideDoor }) => hasBypass || hasSideDoor || isBypassedByFault);
       const version = findRefused(this.#view());
       check?.claim([
         ...front.claims(),
@@ -152,13 +187,19 @@ export class Beside {
     return 'lost';
   }
 
-  /** Where callers can go to the server directly, their open connections end between two requests. */
+  /**
+   * Stops diverting, and closes the front. If callers can then reach the server directly, the front first closes their
+   * open connections between two requests. Repeated calls return the same promise.
+   */
   stop(): Promise<void> {
     this.#stopped ??= this.#stop();
     return this.#stopped;
   }
 
-  /** Once true, it stays so: callers have passed the front by since then, and the next turn gets a new one. */
+  /**
+   * Returns whether a front on demand is stopping. Once true, it stays true, because callers have bypassed the front
+   * since then. The next restart gets a new front.
+   */
   #isEnding(): boolean {
     if (!this.#plan.isOnDemand) return false;
     this.#isStopping ||= isSpent(this.#view().order, performance.now() - this.#heardAtMs);
@@ -170,10 +211,11 @@ export class Beside {
     const { present } = this.#setFates().IPv4;
     if (this.#plan.isOnDemand) await sleep(HANDSHAKE_MS);
     if (present === 'pass') await this.#parts.front.linger?.();
-    // Never orderly, since the server goes on without anybody counting its callers.
+    // Never report an orderly stop, because the server keeps running while nothing counts its callers.
     await this.#parts.front.close(false);
   }
 
+  /** Repeats `#step` forever, more often while the server is changing. */
   async #followServer(): Promise<never> {
     for (;;) {
       const action = await this.#step().catch(warnAbout);
@@ -182,10 +224,12 @@ export class Beside {
     }
   }
 
+  /** Keeps testing the connections from the front to the server, and rejects held callers if those are broken. */
   async #followPaths(): Promise<never> {
     const { front, ports } = this.#parts;
     for (;;) {
-      // A restart closes and opens the server's listeners, and its own health test notices a new run that is unreachable.
+      // Skip the tests during a restart, which closes and opens the server's listeners. The restart's own health test
+      // notices if the new run is unreachable.
       const isRestarting = ['restart', 'reload'].includes(this.#view().order?.step ?? '');
       if (this.#isTrial || !isRestarting) await Promise.all(ports.map(({ path }) => path.testIfDue().catch(warnAbout)));
       this.#setFates();
@@ -194,12 +238,15 @@ export class Beside {
     }
   }
 
-  /** Returns whether a broken path keeps the front from finding its server, so that held callers would wait in vain. */
+  /**
+   * Returns whether a broken path prevents the front from reaching its server, so that held callers would wait in vain.
+   */
   #isCutOff(): boolean {
     const cannotAsk = this.#parts.ports.some(({ isCutOff }) => isCutOff);
     return this.#served === undefined && cannotAsk && this.#view().order?.step !== 'drain';
   }
 
+  /** Observes the server once, performs the next action, and returns that action. */
   async #step(): Promise<Action> {
     const { front, ports } = this.#parts;
     if (this.#served === undefined || !this.#isListening)
@@ -224,20 +271,22 @@ export class Beside {
     return action;
   }
 
+  /** Closes the waiting connections when no server is expected, unless one may still serve them. */
   #turnAway({ invocation, order }: View): void {
     const isStopped = invocation === '';
-    // Held connections can still reach a server that is starting, also if the front is removed in the middle of a restart.
+    // Held connections can still reach a server that is starting, even if the front is removed during a restart.
     const mayStillServe = roleOf(this.#plan) === 'holds' && (!isStopped || order?.step === 'leave');
     if (!mayStillServe) this.#parts.front.turnAway?.(isStopped);
   }
 
+  /** Waits until no caller is connected to the server directly, then holds new requests and waits for running ones. */
   async #drain(): Promise<void> {
     const timeoutMs = (): number => {
       if (nextAction(this.#view()) !== 'drain') return 0;
       return this.#order?.given.isUrgent ? URGENT_DRAIN_MS : this.#plan.drainTimeoutMs;
     };
     const startMs = performance.now();
-    // A front on demand has only just taken the port, so its last look may be older than a direct connection.
+    // A front on demand has only just diverted the port, so a direct connection may be newer than its last scan.
     const isBypassed = ({ hasBypass, isClear }: WatchedPort): boolean => (this.#plan.isOnDemand ? !isClear : hasBypass);
     while (this.#parts.ports.some(isBypassed) && performance.now() - startMs < timeoutMs())
       await sleep(POLL_MS.serving);
@@ -254,12 +303,17 @@ export class Beside {
     this.#parts.front.resume?.();
   }
 
+  /** Closes the streams and idle connections of the last run, once, so that they do not delay its stop. */
   #endStreams(): void {
     if (this.#last === undefined || this.#last.isEnded) return;
     this.#last.isEnded = true;
     this.#parts.front.disconnect(this.#last.backend);
   }
 
+  /**
+   * Tests once whether the server's current run is ready, and which token version it uses. If it is ready, sends the
+   * traffic to it. Otherwise the next step tries again.
+   */
   async #find(view: View): Promise<void> {
     const { front, check, to } = this.#parts;
     const { startTimeoutMs, ports } = this.#plan;
@@ -298,21 +352,26 @@ export class Beside {
     this.#setFates();
   }
 
+  /** Returns how long the front has been waiting for a listening server to become ready. */
   #findingMs(): number {
     return performance.now() - (this.#findingSinceMs ?? performance.now());
   }
 
+  /** Returns the input for `nextAction`. An instruction that has timed out counts as `serve`. */
   #view(): View {
     const server = { invocation: this.#parts.run.invocation(), isListening: this.#isListening };
     const [{ given, atMs = 0, sinceMs = 0 } = {}, { holdTimeoutMs }] = [this.#order, this.#plan];
-    const heard = given && afterSilence(given, performance.now() - atMs, server, holdTimeoutMs);
-    const lasting = heard && afterStall(heard, performance.now() - sinceMs, server, holdTimeoutMs);
-    const order = lasting && this.#plan.isOnDemand && this.#isTrial ? duringTrial(lasting) : lasting;
+    const afterSilenceLimit = given && afterSilence(given, performance.now() - atMs, server, holdTimeoutMs);
+    const afterStallLimit =
+      afterSilenceLimit && afterStall(afterSilenceLimit, performance.now() - sinceMs, server, holdTimeoutMs);
+    const order =
+      afterStallLimit && this.#plan.isOnDemand && this.#isTrial ? duringTrial(afterStallLimit) : afterStallLimit;
     return { ...server, order, secret: this.#plan.check?.secret, served: this.#served };
   }
 
+  /** Tells the kernel what to do with new connections of each address family, and returns that decision. */
   #setFates(): Readonly<Record<Family, Fates>> {
-    // A front that has started since the version was disabled knows it only by its number.
+    // A front that started after the version was disabled knows only the version's number, and not its token.
     const versions = [this.#last?.backend.token.version, this.#last?.isProven ? undefined : this.#served?.told];
     const standing: Standing = {
       role: roleOf(this.#plan),

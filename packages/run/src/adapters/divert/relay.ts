@@ -1,4 +1,9 @@
-/** Connects to the server at a diverted port, in the name of a caller. */
+/**
+ * Opens the connections from a front to its server, on behalf of callers. A front is a proxy to which the kernel
+ * diverts the connections for a server's port. The front connects from a reserved loopback address and port, called a
+ * slot. It first writes a ticket with the caller's address to that slot in a table that it shares with the kernel, so
+ * that the server sees the original caller. `../../divert/slots.ts` describes the table.
+ */
 import { closeSync } from 'node:fs';
 import { isIPv6, type Socket, type SocketConstructorOpts } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -7,18 +12,24 @@ import { type Endpoint, nextSlot, SLOT_BYTES, SLOTS, sourceOf, TICKET_BYTES, tic
 import type { Address } from '../../plan.ts';
 import { connectFrom, hasFailed, isConnected, isLocalAddress } from './sockets.ts';
 
-/** Another program can have a port. Without timestamps, TCP also keeps a port for a minute after its last connection. */
+/**
+ * The errors for a source port that is not free. Another program may be using it. Without TCP timestamps, the kernel
+ * also reserves a port for a minute after its last connection.
+ */
 const OCCUPIED = ['EADDRINUSE', 'EADDRNOTAVAIL'];
-/** Each try skips more slots than the last, so this many sample all slots. They block the front for about 10 ms. */
+/**
+ * How many slots to try. Each try skips more slots than the last, so the tries sample the whole range. Together they
+ * block the front for about 10 ms.
+ */
 const TRIES = 256;
 /** After a search has found no free port, new connections fail for this long without another search. */
 const EXHAUSTED_MS = 1_000;
-/** Only while the server's backlog is full does a connection on this host take any time. */
+/** A connection within this host takes time only while the server's backlog is full. */
 const CONNECTED_POLL_MS = 10;
-/** TCP repeats a lost first step of a handshake after a second. */
+/** The timing of a test connection. TCP repeats a lost first step of a handshake after a second. */
 const TEST = { pollMs: 50, waitMs: 1_200 } as const;
 
-interface Begun {
+interface StartedConnection {
   readonly fd: number;
   readonly slot: number;
 }
@@ -27,32 +38,43 @@ const textOf = ({ address, port }: Endpoint): string =>
   isIPv6(address) ? `[${address}]:${port}` : `${address}:${port}`;
 const errorOf = (code: string): Error => Object.assign(new Error(code), { code });
 
+/** Allocates slots, and opens connections to the server from them. */
 export class Relay {
   /** Called when the server has no listener. */
   onRefused: () => void = () => undefined;
   readonly #table: Buffer;
+  /** The slots that have an open connection. */
   readonly #taken = new Set<number>();
+  /** The last slot that was allocated. This map and the next are keyed by whether the connection uses IPv6. */
   readonly #last = new Map<boolean, number>();
   readonly #exhaustedUntilMs = new Map<boolean, number>();
   /** The connections that the server's kernel has not answered yet. */
   readonly #waiting = new Map<Socket, Endpoint>();
   readonly #blocked = new Set<string>();
 
+  /** `table` is the memory that the front shares with the kernel. */
   constructor(table: Buffer) {
     this.#table = table;
   }
 
+  /** Whether any connection is still waiting for the server's kernel to answer. */
   get isWaiting(): boolean {
     return this.#waiting.size > 0;
   }
 
-  /** Without a caller, the server sees a local program. */
+  /**
+   * Returns an address whose `relay` function connects to `server` on behalf of `caller`. Without a caller, the server
+   * sees a local program.
+   */
   addressOf(server: Endpoint, caller?: Endpoint): Address {
     const { address: host, port } = server;
     return { host, port, text: textOf(server), relay: (create) => this.#open(server, caller, create) };
   }
 
-  /** Begins a connection as for a caller, and resets it before the server can accept it. Resolves to the fault, if any. */
+  /**
+   * Tests the path to the server: begins a connection as for a caller, and resets it before the server can accept it.
+   * Resolves to the fault, or to `undefined` if the path works.
+   */
   async test(server: Endpoint): Promise<PathFault | undefined> {
     if (isIPv6(server.address) && !isLocalAddress('::1')) return 'no_source';
     const begun = this.#begin(server, undefined, true);
@@ -70,7 +92,7 @@ export class Relay {
     }
   }
 
-  /** While an address is blocked, waiting and new connections to it fail at once with `front_path_broken`. */
+  /** Blocks or unblocks an address. While it is blocked, waiting and new connections fail with `front_path_broken`. */
   setBlocked(server: Endpoint, isBlocked: boolean): void {
     if (!isBlocked) {
       this.#blocked.delete(textOf(server));
@@ -82,8 +104,8 @@ export class Relay {
   }
 
   /**
-   * Fails the waiting connections to a port at which nothing listens, with `ECONNREFUSED`. Linux cannot deliver its own refusal
-   * to `::1` from another IPv6 address of this host, so those connections would wait for minutes.
+   * Fails the waiting connections to a port at which nothing listens, with `ECONNREFUSED`. Linux cannot deliver its own
+   * refusal to `::1` from another IPv6 address of this host, so those connections would wait for minutes.
    */
   refuseWaiting(port: number): void {
     for (const [socket, target] of this.#waiting) if (target.port === port) socket.destroy(errorOf('ECONNREFUSED'));
@@ -101,11 +123,11 @@ export class Relay {
   }
 
   /** Begins a connection from a free slot. Returns the name of the error if it cannot. */
-  #begin(server: Endpoint, caller: Endpoint | undefined, isHalfOpen: boolean): Begun | string {
-    const isLong = isIPv6(server.address);
-    if (performance.now() < (this.#exhaustedUntilMs.get(isLong) ?? 0)) return 'EADDRNOTAVAIL';
+  #begin(server: Endpoint, caller: Endpoint | undefined, isHalfOpen: boolean): StartedConnection | string {
+    const usesIPv6 = isIPv6(server.address);
+    if (performance.now() < (this.#exhaustedUntilMs.get(usesIPv6) ?? 0)) return 'EADDRNOTAVAIL';
     for (let step = 1; step <= TRIES; step += 1) {
-      const slot = this.#takeSlot(isLong, step);
+      const slot = this.#takeSlot(usesIPv6, step);
       if (slot === undefined) break;
       const source = sourceOf(slot);
       ticketOf(caller ?? { ...source, address: server.address }, server).copy(this.#table, slot * SLOT_BYTES);
@@ -114,24 +136,27 @@ export class Relay {
       this.#free(slot);
       if (!OCCUPIED.includes(fd)) return fd;
     }
-    this.#exhaustedUntilMs.set(isLong, performance.now() + EXHAUSTED_MS);
+    this.#exhaustedUntilMs.set(usesIPv6, performance.now() + EXHAUSTED_MS);
     return 'EADDRNOTAVAIL';
   }
 
-  /** Takes the first slot without an open connection, from `step` slots after the last one. */
-  #takeSlot(isLong: boolean, step: number): number | undefined {
-    let slot = nextSlot(this.#last.get(isLong), isLong, step);
+  /** Reserves the first free slot, starting `step` slots after the last one. Returns `undefined` if none is free. */
+  #takeSlot(usesIPv6: boolean, step: number): number | undefined {
+    let slot = nextSlot(this.#last.get(usesIPv6), usesIPv6, step);
     for (let count = 0; this.#taken.has(slot); count += 1) {
       if (count >= SLOTS) return undefined;
-      slot = nextSlot(slot, isLong);
+      slot = nextSlot(slot, usesIPv6);
     }
-    this.#last.set(isLong, slot);
+    this.#last.set(usesIPv6, slot);
     this.#taken.add(slot);
     return slot;
   }
 
-  /** Node takes a given descriptor for connected, so this adds the event that a new socket would have. */
-  #adopt<Kind extends Socket>(socket: Kind, { fd, slot }: Begun, server: Endpoint): Kind {
+  /**
+   * Emits `connect` on the socket once its connection is established, and frees its slot when it closes. Node assumes
+   * that a given descriptor is already connected, and so would not emit that event.
+   */
+  #adopt<Kind extends Socket>(socket: Kind, { fd, slot }: StartedConnection, server: Endpoint): Kind {
     const setConnecting = (connecting: boolean): Kind => Object.assign(socket, { connecting });
     const poll = (): void => {
       this.#waiting.delete(socket);

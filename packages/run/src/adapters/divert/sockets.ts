@@ -1,4 +1,8 @@
-/** TCP sockets with options that Node does not offer. Layouts are those of Linux on x64 and arm64. */
+/**
+ * Creates TCP sockets through libc, with options that Node does not offer. A front (the proxy to which the kernel
+ * diverts a server's connections) uses them to listen, and to connect from a chosen source address. Constants and
+ * structure layouts are those of Linux on x64 and arm64.
+ */
 import { closeSync } from 'node:fs';
 import { isIPv4 } from 'node:net';
 import { RollcallError } from '@rollcall/core/errors';
@@ -31,7 +35,10 @@ export interface Listener {
   readonly port: number;
 }
 
-/** Listens at a free port of 127.0.0.1. Where the host has IPv6, the kernel can give it connections of both families. */
+/**
+ * Listens on a free port of 127.0.0.1. If the host has IPv6, the kernel can divert connections of both families to this
+ * listener. Throws `run_listen_failed`.
+ */
 export function openListener(): Listener {
   const fd = ['::ffff:127.0.0.1', '127.0.0.1'].reduce<number | string>(
     (found, address) => (typeof found === 'number' ? found : bindSocket({ address, port: 0 })),
@@ -45,14 +52,14 @@ export function openListener(): Listener {
 }
 
 /**
- * Returns the descriptor of a connection that has begun, or the name of the error. It never waits.
+ * Begins a connection from `source` to `target` without waiting. Returns its descriptor, or the name of the error.
  *
  * With `isHalfOpen`, the kernel delays the last step of the handshake for 200 ms, and closing the socket sends a reset.
- * If the caller closes it in that time, the listening program never learns of the connection.
+ * If the caller closes the socket in that time, the listening program never learns of the connection.
  */
 export function connectFrom(source: Endpoint, target: Endpoint, isHalfOpen = false): number | string {
   const fd = bindSocket(source);
-  const name = nameOf(target);
+  const name = sockaddrOf(target);
   if (typeof fd === 'number' && isHalfOpen) {
     libc().setsockopt(fd, SOL_TCP, TCP_DEFER_ACCEPT, ON, 4);
     libc().setsockopt(fd, SOL_SOCKET, SO_LINGER, Buffer.concat([ON, OFF]), 8);
@@ -64,6 +71,7 @@ export function connectFrom(source: Endpoint, target: Endpoint, isHalfOpen = fal
   return error;
 }
 
+/** Returns whether the socket's connection is established. */
 export function isConnected(fd: number): boolean {
   return libc().getpeername(fd, Buffer.alloc(28), Buffer.from([28, 0, 0, 0])) === 0;
 }
@@ -77,12 +85,13 @@ export function hasFailed(fd: number): boolean {
 
 /** Returns whether the kernel routes this address to this host. It sends nothing. */
 export function isLocalAddress(address: string): boolean {
-  const source = nameOf({ address, port: 0 });
-  const target = nameOf({ address, port: 9 });
+  const source = sockaddrOf({ address, port: 0 });
+  const target = sockaddrOf({ address, port: 9 });
   const chosen = Buffer.alloc(28);
   const fd = libc().socket(source.readUInt16LE(0), SOCK_DGRAM | SOCK_CLOEXEC, 0);
   if (fd < 0) return false;
-  // A bind alone proves nothing with ip_nonlocal_bind. IPv4 has no route from a foreign address, and IPv6 chooses another source.
+  // With ip_nonlocal_bind, a successful bind proves nothing, so also connect. For a foreign address, IPv4 then finds no
+  // route, and IPv6 chooses another source address.
   const isRouted =
     (!isIPv4(address) || libc().bind(fd, source, source.length) === 0) &&
     libc().connect(fd, target, target.length) === 0 &&
@@ -94,11 +103,11 @@ export function isLocalAddress(address: string): boolean {
 export interface ListenerOptions {
   readonly reusesAddress: boolean;
   readonly hasDevice: boolean;
-  /** At the address `::`, it also takes connections of IPv4. Older kernels do not tell that for a socket with MPTCP. */
+  /** Whether a listener at `::` also accepts IPv4. `undefined` for an MPTCP socket on older kernels. */
   readonly takesBoth: boolean | undefined;
 }
 
-/** Reads the options of another process's socket, which needs root. `undefined` if the kernel does not show it. */
+/** Returns the options of another process's socket, or `undefined` if the kernel does not reveal it. Needs root. */
 export function readListenerOptions(pid: number, fd: number): ListenerOptions | undefined {
   const owner = Number(libc().syscall(PIDFD_OPEN, BigInt(pid), 0n, 0n));
   if (owner < 0) return undefined;
@@ -120,9 +129,13 @@ export function readListenerOptions(pid: number, fd: number): ListenerOptions | 
   return options;
 }
 
-/** A diverted connection occupies the server's port. Only with `SO_REUSEADDR` on both can the server bind it meanwhile. */
+/**
+ * Returns a new socket that is bound to `endpoint`, or the name of the error. It sets `SO_REUSEADDR` because a diverted
+ * connection occupies the server's port, and the server can bind that port meanwhile only if both sockets have the
+ * option.
+ */
 function bindSocket(endpoint: Endpoint): number | string {
-  const name = nameOf(endpoint);
+  const name = sockaddrOf(endpoint);
   const fd = libc().socket(name.readUInt16LE(0), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (fd < 0) return lastError();
   libc().setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, ON, 4);
@@ -133,11 +146,12 @@ function bindSocket(endpoint: Endpoint): number | string {
   return error;
 }
 
-function nameOf({ address, port }: Endpoint): Buffer {
-  const isShort = isIPv4(address);
-  const name = Buffer.alloc(isShort ? 16 : 28);
-  name.writeUInt16LE(isShort ? AF_INET : AF_INET6, 0);
+/** Returns the `sockaddr_in` or `sockaddr_in6` structure for an endpoint. */
+function sockaddrOf({ address, port }: Endpoint): Buffer {
+  const usesIPv4 = isIPv4(address);
+  const name = Buffer.alloc(usesIPv4 ? 16 : 28);
+  name.writeUInt16LE(usesIPv4 ? AF_INET : AF_INET6, 0);
   name.writeUInt16BE(port, 2);
-  bytesOf(address).copy(name, isShort ? 4 : 8, isShort ? 12 : 0);
+  bytesOf(address).copy(name, usesIPv4 ? 4 : 8, usesIPv4 ? 12 : 0);
   return name;
 }

@@ -1,4 +1,9 @@
-/** Keeps proving that the front can connect to its server at one port, at each address and in each address family. */
+/**
+ * Continuously tests the path from a front to its server at one port, for each address and address family. A front is a
+ * proxy to which the kernel diverts the server's connections, and a firewall rule can prevent it from connecting to the
+ * server. When a path is broken, this module logs a warning and makes connections on it fail immediately.
+ * `watch-ports.ts` tests the other half of the route, from callers to the front.
+ */
 import { RollcallError } from '@rollcall/core/errors';
 import type { TcpSocket } from '@rollcall/protocol/internal/tcp-sockets';
 import {
@@ -16,9 +21,10 @@ import type { Relay } from './relay.ts';
 import { isLocalAddress } from './sockets.ts';
 
 const TEST_EVERY_MS = 5_000;
-/** A host can answer at a whole range of addresses. */
+/** Limits the addresses that are tested because callers used them. A host can answer at a whole range of addresses. */
 const MOST_CALLED_ADDRESSES = 16;
 
+/** The health of the paths to one port of the server. */
 export class WatchedPath {
   /** The first round of tests has finished. */
   isTested = false;
@@ -26,7 +32,10 @@ export class WatchedPath {
   readonly #planned: readonly string[];
   readonly #relay: Relay;
   readonly #readListeners: () => Promise<readonly TcpSocket[]>;
-  /** The front connects to the address that the caller has used, and a firewall can treat each differently. */
+  /**
+   * The addresses that callers have used. The front connects to the same one, and a firewall can treat each
+   * differently.
+   */
   readonly #called = new Set<string>();
   readonly #health = new Map<string, PathHealth>();
   #testedAtMs = Number.NEGATIVE_INFINITY;
@@ -44,11 +53,12 @@ export class WatchedPath {
     this.#readListeners = readListeners;
   }
 
+  /** Records that a caller has used this address of the server, so that it is tested too. */
   recordCall(address: string): void {
     if (this.#called.size < MOST_CALLED_ADDRESSES) this.#called.add(address);
   }
 
-  /** Returns the cause of a broken path, in this family or in any. */
+  /** Returns the cause of a broken path in this family, or in any if none is given. `undefined` if none is broken. */
   findFault(family?: Family): string | undefined {
     for (const [address, health] of this.#health)
       if (health.is === 'broken' && (family ?? familyOf(address)) === familyOf(address))
@@ -56,16 +66,19 @@ export class WatchedPath {
     return undefined;
   }
 
+  /** Returns whether the tests have found the path to this address broken. */
   isBrokenAt(address: string): boolean {
     return this.#health.get(address)?.is === 'broken';
   }
 
-  /** Returns a diverted address of this family at which the front reaches the server. */
+  /**
+   * Returns a diverted address of this family at which the front reaches the server, or `undefined` if there is none.
+   */
   findWorkingAddress(family: Family): string | undefined {
     return this.#planned.find((one) => familyOf(one) === family && this.#health.get(one)?.is === 'working');
   }
 
-  /** Tests each address every few seconds, and at each call while anything is in doubt. */
+  /** Tests all addresses if 5 seconds have passed since the last test, or if any path or connection is in doubt. */
   async testIfDue(): Promise<void> {
     const isInDoubt = this.#relay.isWaiting || [...this.#health.values()].some(({ is }) => is !== 'working');
     if (!isInDoubt && performance.now() - this.#testedAtMs < TEST_EVERY_MS) return;
@@ -76,6 +89,9 @@ export class WatchedPath {
     this.isTested = true;
   }
 
+  /**
+   * Tests one address. `before` contains the server's listeners before the test, which are read again after a fault.
+   */
   async #test(address: string, before: readonly TcpSocket[]): Promise<void> {
     const accepts = (listener: TcpSocket): boolean =>
       [address, '::', familyOf(address) === 'IPv4' && '0.0.0.0'].includes(listener.address);
@@ -90,7 +106,7 @@ export class WatchedPath {
     this.#record(address, after.some(accepts) ? updateHealth(last, { fault, hasBacklog }) : undefined);
   }
 
-  /** Without a health, no caller can reach the server at this address now. */
+  /** Stores and logs a test's result. `undefined` means that no caller can reach the server at this address now. */
   #record(address: string, health: PathHealth | undefined): void {
     const server = { address, port: this.#port };
     const fault = health?.is === 'broken' ? health.fault : undefined;
@@ -98,7 +114,7 @@ export class WatchedPath {
     if (fault !== undefined && !wasBroken)
       warnAbout(new RollcallError('front_path_broken', { cause: describePathFault(server, fault) }));
     if (wasBroken && health?.is === 'working') say(`the front reaches the server at ${address} again`);
-    // Source ports become free all the time, so a caller may still get one.
+    // Do not block for `exhausted`: source ports become free all the time, so a caller may still get one.
     this.#relay.setBlocked(server, fault !== undefined && fault !== 'exhausted');
     if (health !== undefined) this.#health.set(address, health);
     else {

@@ -1,4 +1,8 @@
-/** Keeps proving that new connections of each address family reach the front, and finds those that do not. */
+/**
+ * Continuously tests that the kernel diverts new connections for a server's port to the front, in each address family,
+ * and finds connections that reach the server directly. A front is a proxy that holds requests while the server
+ * restarts, and it cannot hold or count the requests that bypass it. `beside.ts` polls each port once a second.
+ */
 import { isIPv6, type Server, Socket } from 'node:net';
 import { readTcpListeners, readTcpSockets, type TcpSocket, unmapped } from '@rollcall/protocol/internal/tcp-sockets';
 import type { FrontPlan, FrontPort } from '../../divert/messages.ts';
@@ -7,22 +11,26 @@ import { isSource } from '../../divert/slots.ts';
 import type { Relay } from './relay.ts';
 import { WatchedPath } from './watch-path.ts';
 
-/** A connection that waits in the server's backlog has no owner yet, so one look without any is not enough. */
-const CLEAR_LOOKS = 3;
+/**
+ * How many consecutive scans must find no direct connection. One is not enough, because a connection that waits in the
+ * server's backlog has no owner yet.
+ */
+const CLEAR_SCANS = 3;
 const TEST_AFTER_POLLS = 5;
 const LOST_AFTER_POLLS = 20;
 
 const FAMILIES = ['IPv4', 'IPv6'] as const;
 
-/** What shows that the diversion works for one address family. */
+/** The evidence that the diversion works for one address family. `quietPolls` counts polls since the last arrival. */
 interface Arrivals {
   hasAny: boolean;
   quietPolls: number;
   test?: Socket;
 }
 
+/** The state of the diversion at one port of the server. */
 export class WatchedPort {
-  /** The second half of the way, from the front to the server. */
+  /** The second half of the route, from the front to the server. */
   readonly path: WatchedPath;
   /** Some callers reach the server directly. */
   hasBypass = false;
@@ -32,7 +40,7 @@ export class WatchedPort {
   ownConnections: readonly string[] = [];
   readonly #own: FrontPort;
   readonly #routes: FrontPlan['routes'];
-  #looksLeft = CLEAR_LOOKS;
+  #scansLeft = CLEAR_SCANS;
   readonly #arrivals: Readonly<Record<Family, Arrivals>> = {
     IPv4: { hasAny: false, quietPolls: 0 },
     IPv6: { hasAny: false, quietPolls: 0 },
@@ -52,7 +60,7 @@ export class WatchedPort {
     return this.#own.port;
   }
 
-  /** Not even the front's own test has arrived for a long time. */
+  /** Whether the diversion is lost: not even the front's own test connections have arrived for about 20 seconds. */
   get isLost(): boolean {
     return FAMILIES.some((family) => this.#arrivals[family].quietPolls > LOST_AFTER_POLLS);
   }
@@ -67,12 +75,17 @@ export class WatchedPort {
     return FAMILIES.every((family) => this.#arrivals[family].hasAny || this.#findTestAddress(family) === undefined);
   }
 
-  /** Several looks have found no direct connection since the last one could have begun. */
+  /**
+   * Whether several scans have found no direct connection since the last moment at which one could have been opened.
+   */
   get isClear(): boolean {
-    return this.#looksLeft === 0;
+    return this.#scansLeft === 0;
   }
 
-  /** Notes each diverted connection, and keeps the front's own from the server. */
+  /**
+   * Intercepts the connections of the front's listener, `server`. It records each diverted connection, and closes the
+   * front's own test connections so that they are not forwarded.
+   */
   screen(server: Server): void {
     const accepts = server.listeners('connection') as ((socket: Socket) => void)[];
     server.removeAllListeners('connection').on('connection', (socket: Socket) => {
@@ -90,27 +103,32 @@ export class WatchedPort {
     });
   }
 
+  /** Resolves to whether the server listens at one of the diverted addresses. */
   async isListening(): Promise<boolean> {
     return (await this.#readListeners()).some((one) => this.#covers(one) || this.#isWider(one));
   }
 
-  /** Call this once a second. `diverted` are the families that the front takes now. `isOpen`: new connections pass the front by. */
+  /**
+   * Tests the diversion, and updates `hasBypass` and `hasSideDoor`. Call this once a second. `diverted` lists the
+   * families that are diverted now, and `isOpen` means that new connections currently bypass the front.
+   */
   async poll(diverted: readonly Family[], isOpen: boolean): Promise<void> {
     for (const family of FAMILIES) this.#testDiversion(family, diverted.includes(family));
     const listeners = await this.#readListeners();
     this.hasSideDoor = listeners.some((one) => !this.#covers(one) && !this.#own.neighbors.includes(one.address));
     if (isOpen) this.distrust();
-    // The table of all connections can be long, and no new one goes around the diversion.
-    if (this.#looksLeft === 0) return;
+    // Stop scanning once the port is clear. The table of connections can be long, and new ones are all diverted.
+    if (this.#scansLeft === 0) return;
     this.hasBypass = (await readTcpSockets(this.port)).some((one) => this.#isDirect(one));
-    this.#looksLeft = this.hasBypass ? CLEAR_LOOKS : this.#looksLeft - 1;
+    this.#scansLeft = this.hasBypass ? CLEAR_SCANS : this.#scansLeft - 1;
   }
 
-  /** Call this when new connections may have reached the server directly. */
+  /** Restarts the scans for direct connections. Call this when new connections may have reached the server directly. */
   distrust(): void {
-    this.#looksLeft = CLEAR_LOOKS;
+    this.#scansLeft = CLEAR_SCANS;
   }
 
+  /** Opens a test connection to the port: at each poll until a connection has arrived, then every 5 quiet polls. */
   #testDiversion(family: Family, isDiverted: boolean): void {
     const arrivals = this.#arrivals[family];
     // Installing the diversion again would not repair a broken path.
@@ -130,15 +148,17 @@ export class WatchedPort {
     return (await Promise.all([false, true].map((is) => readTcpListeners(this.port, is).catch(() => [])))).flat();
   }
 
+  /** Returns whether a socket's local address is diverted. */
   #covers({ address }: TcpSocket): boolean {
     return this.#routes.some((route) => [address, isIPv6(address) ? '::' : '0.0.0.0'].includes(route.address));
   }
 
-  /** The server has since opened all addresses, and so still has the diverted ones. */
+  /** Returns whether the server now listens on all addresses, which include the diverted ones. */
   #isWider({ address }: TcpSocket): boolean {
     return ['0.0.0.0', '::'].includes(address) && !this.#own.neighbors.includes(address);
   }
 
+  /** Returns whether a socket is a caller's connection to the server that bypasses the front. */
   #isDirect(socket: TcpSocket): boolean {
     const { isListening, inode, uid, remote } = socket;
     if (this.ownConnections.includes(inode)) return false;

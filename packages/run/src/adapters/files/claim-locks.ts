@@ -1,4 +1,9 @@
-/** Places and lists claims, as locks of open file descriptions. They work across containers and on read-only mounts. */
+/**
+ * Sets and reads claims. A claim is a short statement, such as "this process uses version 3", that wrappers (`rollcall
+ * run`), fronts and the agent publish to each other. Each claim is a one-byte lock on the run file beside a token file,
+ * at an offset that encodes the claim. These are open file description locks, so the kernel removes them when their
+ * last holder exits, and they work across containers and on read-only mounts.
+ */
 import { closeSync, constants, openSync } from 'node:fs';
 import { RollcallError } from '@rollcall/core/errors';
 import { CLAIMS_END, type Claim, decodeClaim, encodeClaim } from '@rollcall/core/internal/run';
@@ -10,11 +15,12 @@ const WRITE_LOCK = 1;
 const NO_LOCK = 2;
 const MAX_CLAIMS = 2_000;
 
+/** The claims that this process holds on one run file. */
 export class Claims {
   readonly #fd: number;
   readonly #offsets = new Set<bigint>();
 
-  /** `path` is the token file. */
+  /** Opens the run file of the token file at `path`. Throws if that file cannot be opened. */
   constructor(path: string) {
     const fd = openRunFile(path);
     const moved = libc().fcntl(fd, F_DUPFD, FIRST_OWN_FD);
@@ -23,12 +29,15 @@ export class Claims {
     this.setInherited(false);
   }
 
-  /** Whether the programs that start from now on keep these claims alive. */
+  /** Sets whether programs that start from now on inherit these claims, and so keep them alive. */
   setInherited(isInherited: boolean): void {
     libc().fcntl(this.#fd, F_SETFD, isInherited ? 0n : 1n);
   }
 
-  /** Adds before it removes. After a failure, the next call does the rest. */
+  /**
+   * Replaces the held claims. It adds the new ones before it removes the old ones. Throws `run_processes_unknown` if a
+   * lock cannot be changed, and the next call then completes the change.
+   */
   set(claims: readonly Claim[]): void {
     const next = new Set(claims.map(encodeClaim));
     for (const offset of next) {
@@ -43,8 +52,9 @@ export class Claims {
   }
 
   /**
-   * `all` is a result of `readClaims` for the same path. Returns a function that says whether the claims of others are still
-   * those. It costs one system call if there are none. `undefined` if the path had another file.
+   * Returns a function that says whether the claims of other holders are still those in `all`, a result of `readClaims`
+   * for the same path. That function costs one system call if there are no such claims. Returns `undefined` if `all`
+   * lacks one of this object's own claims, which means that the path referred to another file.
    */
   compareOthers(all: readonly Claim[]): (() => boolean) | undefined {
     const others = new Set(all.map(encodeClaim));
@@ -56,6 +66,7 @@ export class Claims {
     };
   }
 
+  /** Closes the file, which releases the claims unless a program has inherited them. */
   close(): void {
     closeSync(this.#fd);
   }
@@ -66,12 +77,18 @@ export type HeldClaims = Pick<Claims, 'set' | 'setInherited' | 'close'>;
 const ignore = (): void => undefined;
 export const NO_CLAIMS: HeldClaims = { set: ignore, setInherited: ignore, close: ignore };
 
-/** No agent sees the locks on a mounted Secret. It asks the proxy instead. */
+/**
+ * Returns the object with which to hold claims for a secret. For a mounted Kubernetes Secret, that object does nothing,
+ * because no agent sees the locks there. The agent queries the proxy instead.
+ */
 export function openClaims({ path, acceptPath }: RunSecret): HeldClaims {
   return acceptPath === undefined ? new Claims(path) : NO_CLAIMS;
 }
 
-/** Throws rather than return a part. */
+/**
+ * Returns all claims of known kinds for the token file at `path`. It never returns a partial list, and throws
+ * `run_processes_unknown` if the locks cannot be listed. Also throws if the run file cannot be opened.
+ */
 export function readClaims(path: string): readonly Claim[] {
   const fd = openRunFile(path);
   try {
@@ -81,11 +98,11 @@ export function readClaims(path: string): readonly Claim[] {
   }
 }
 
-/** Leaves out the locks of `fd` itself. */
+/** Returns the offsets of all locks on the file, except for those of `fd` itself. */
 function listOffsets(fd: number): readonly bigint[] {
   const offsets: bigint[] = [];
   const ranges: (readonly [bigint, bigint])[] = [[0n, CLAIMS_END]];
-  // The kernel names one lock in a range, so the search continues on both sides of it.
+  // The kernel reports only one lock in a range, so the search continues on both sides of it.
   for (const [start, end] of ranges) {
     const found = start < end ? lock(fd, F_OFD_GETLK, WRITE_LOCK, start, end - start) : undefined;
     if (found === undefined || found.readInt16LE(0) === NO_LOCK) continue;
@@ -113,7 +130,7 @@ function openRunFile(path: string): number {
   return openSync(path + RUN_FILE_SUFFIX, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
 }
 
-/** Returns the `struct flock`. */
+/** Runs a lock command of `fcntl`, and returns the resulting `struct flock`. Throws `run_processes_unknown`. */
 function lock(fd: number, command: number, type: number, start: bigint, length: bigint): Buffer {
   const flock = Buffer.alloc(32);
   flock.writeInt16LE(type, 0);

@@ -1,4 +1,9 @@
-/** The managed files of `--file`. The wrapper asks the agent for a version there, and reads the files to see that it has come. */
+/**
+ * The wrapper's side of `rollcall run --file`. A managed file is one of the program's own files, in which the agent
+ * replaces the secret. Before the wrapper starts the program, it asks the agent to write a version to these files, and
+ * reads them until that version appears. It asks through claims, which are file locks that the agent reads: `awaits`
+ * requests a version, and `reads` keeps the files at the version of the running program.
+ */
 import { readFileSync, realpathSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RollcallError } from '@rollcall/core/errors';
@@ -19,16 +24,17 @@ import type { RunSecret, Token, Tokens } from '../../plan.ts';
 import { type HeldClaims, openClaims, readClaims } from './claim-locks.ts';
 import { attempt, readSharedFiles, readTokens } from './usable-files.ts';
 
+/** A file that does not contain the requested version. */
 export interface Outdated {
   readonly path: string;
-  /** What it has instead, if that is accepted. */
+  /** The version (or pair of versions) that the file contains instead, if that one is accepted. */
   readonly holding: number | undefined;
 }
 
 const WAIT_MS = 10_000;
 const POLL_MS = 25;
 
-/** For one secret. */
+/** The managed files of one program, for one secret. */
 export class ProgramFiles {
   readonly #secret: RunSecret;
   readonly #paths: readonly string[];
@@ -42,16 +48,19 @@ export class ProgramFiles {
     this.#claims = openClaims(secret);
   }
 
-  /** Keeps the files at the version of the program. */
+  /** Tells the agent which version the running program uses, so that the agent keeps the files at that version. */
   follow(token: Token | undefined): void {
     if (token === undefined || token === this.#running) return;
     this.#running = token;
     this.#claim();
   }
 
-  /** Throws `run_file_outdated` if a file has another version, and no agent can change that now. */
+  /**
+   * Throws `run_file_outdated` if a file contains another version than `token` and no agent can change that now, or if
+   * the program would inherit a hash of the old version in an environment variable.
+   */
   assertManaged(token: Token): void {
-    // A file that only systemd reads is taken to have the version of the program.
+    // A file that only systemd can read is assumed to contain the version of the running program.
     const isChanging = this.#running !== undefined && holdingOfToken(this.#running) !== holdingOfToken(token);
     const unread = readSharedFiles(this.#secret).filter(
       ({ path }) => isChanging && this.#listPaths().includes(path) && !attempt(() => readFileSync(path)),
@@ -63,7 +72,9 @@ export class ProgramFiles {
       throw new RollcallError('run_file_outdated', { cause: `the variable ${inherited} would keep its old hash` });
   }
 
-  /** The wrapper passes on the hash with which it has started. */
+  /**
+   * Returns the name of an environment variable with a hash of the secret, which the wrapper would pass on unchanged.
+   */
   #findInheritedHash(): string | undefined {
     const names = readSharedFiles(this.#secret)
       .filter(({ path }) => this.#listPaths().includes(path))
@@ -71,14 +82,18 @@ export class ProgramFiles {
     return Object.keys(process.env).find((variable) => namesSetting(names, nameOfHash(variable)));
   }
 
-  /** Resolves to a file that has not got this version. */
+  /**
+   * Asks the agent to write `token` to the files, and waits up to 10 seconds while an agent can do so. Resolves to a
+   * file that still lacks this version, or to `undefined` if all files contain it.
+   */
   async request(token: Token): Promise<Outdated | undefined> {
     this.#awaited = token;
     this.#claim();
     const endMs = performance.now() + WAIT_MS;
     let hasLostAgent = false;
     while (performance.now() < endMs) {
-      // A restart begins only while an agent runs. The next agent needs a moment before it claims the files again.
+      // Keep waiting if the agent disappears during a restart. A restart begins only while an agent runs, and the next
+      // agent needs a moment before it claims the files again.
       hasLostAgent ||= this.#running !== undefined && !this.#hasAgent();
       const outdated = this.#listOutdated(token);
       if (outdated.length === 0 || !(hasLostAgent || outdated.some(({ path }) => this.#isManaged(path)))) break;
@@ -89,13 +104,16 @@ export class ProgramFiles {
     return this.#listOutdated(token)[0];
   }
 
-  /** An unmanaged file without any version is there for another secret. */
+  /**
+   * Returns the files that do not contain `token`. An unmanaged file that contains no version at all is skipped,
+   * because it belongs to another secret.
+   */
   #listOutdated(token: Token): Outdated[] {
     const tokens = readTokens(this.#secret);
     const managed = readSharedFiles(this.#secret);
     return this.#listPaths().flatMap((path) => {
       const shared = managed.find((file) => file.path === path);
-      // Otherwise the program cannot read it either, as when only systemd does.
+      // If the wrapper cannot read the file, neither can the program. This happens when only systemd reads it.
       const content = attempt(() => readFileSync(path));
       if (content === undefined || hasToken(content, token, tokens, shared)) return [];
       const holdings = tokens?.accept.flatMap((one) => [one, ...tokens.accept.map((other) => ({ ...one, other }))]);
@@ -125,6 +143,10 @@ export class ProgramFiles {
   }
 }
 
+/**
+ * Returns whether a file contains the secret, and writing `wantedToken` would change nothing. For a file with a hash,
+ * it relies on the version that the agent has recorded in `shared`.
+ */
 function hasToken(content: Buffer, wantedToken: Token, tokens: Tokens | undefined, shared?: SharedFile): boolean {
   if (shared?.places.some(({ name }) => namesHash(name))) return shared.holding === holdingOfToken(wantedToken);
   const { token, other } = wantedToken;

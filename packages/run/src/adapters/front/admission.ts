@@ -1,4 +1,9 @@
-/** Reads a request as far as the secret may be in it, counts its caller, and starts a `Call` or refuses it. */
+/**
+ * The first stage of the token-checking proxy of `--listen`. It reads as much of a request as may contain the secret,
+ * counts the caller's use of a version for the agent, and then either starts a `Call`, which forwards the request, or
+ * refuses it. A request is forwarded if it has an accepted version, if its path is exempt, or if the port is shared
+ * with callers that have other credentials.
+ */
 import type { Clock } from '@rollcall/core/ports';
 import { type CallerAddress, createCallerAddress } from '@rollcall/protocol/internal/network';
 import { findMisplaced } from '../../places/misplaced.ts';
@@ -12,9 +17,11 @@ import type { Connection } from './connection.ts';
 import type { Exchange } from './http/exchange.ts';
 import { BODY_BYTES, BodyReader } from './http/read-body.ts';
 
+/** The start of the `User-Agent` of the agent's probes, which are test requests. */
 export const PROBE_AGENT = 'rollcall-probe';
 const LARGE_BODY = 'a body that was too large or too slow';
 
+/** Decides for each request of one proxy whether it is forwarded. */
 export class Admission {
   readonly #proxy: ProxyState;
   readonly #clock: Clock;
@@ -27,6 +34,7 @@ export class Admission {
     this.#callerAddress = createCallerAddress(proxy.plan.trustedProxies);
   }
 
+  /** Handles a new request. If the secret may be in the body, it reads the body before it decides. */
   receive(exchange: Exchange, connection: Connection): void {
     const { plan, search } = this.#proxy;
     const { url, body } = exchange;
@@ -51,6 +59,7 @@ export class Admission {
     else this.#readBody(exchange, body, caller, headers);
   }
 
+  /** Buffers the body and then decides. Responds with 503 if the memory for buffered bodies is used up. */
   #readBody(
     exchange: Exchange,
     stream: NonNullable<Exchange['body']>,
@@ -76,25 +85,28 @@ export class Admission {
     exchange.onEnd(() => readings.delete(free) && free());
   }
 
+  /**
+   * Counts the request's versions, and forwards or refuses it. `unread` describes a part that could not be searched.
+   */
   #admit(exchange: Exchange, caller: Caller, request: RequestText, unread?: string): void {
     const proxy = this.#proxy;
     const { plan, tokens } = proxy;
     const found = proxy.search.find(request, tokens);
     const findings = found.isAmbiguous && !plan.sharesPort ? [] : found.findings;
     const isExempt = plan.exemptPaths.some((path) => request.url === path || request.url.startsWith(`${path}?`));
-    const isStranger = findings.length === 0 && !isExempt && !caller.userAgent.startsWith(PROBE_AGENT);
-    const misplaced = isStranger ? this.#findMisplaced(request) : undefined;
+    const lacksSecret = findings.length === 0 && !isExempt && !caller.userAgent.startsWith(PROBE_AGENT);
+    const misplaced = lacksSecret ? this.#findMisplaced(request) : undefined;
     const proofs = misplaced && plan.sharesPort ? [misplaced] : findings.map(({ proof }) => proof);
     const versions = neededVersions(proofs, tokens, proxy.target?.version);
     const isExpired = proofs.every((proof) => this.#isExpired(proof));
     if (!isExpired) for (const version of versions) proxy.countUse(version, caller);
 
     const other =
-      isStranger && misplaced === undefined ? this.#describeOther(caller, request, found, unread) : undefined;
+      lacksSecret && misplaced === undefined ? this.#describeOther(caller, request, found, unread) : undefined;
     if (isExempt || plan.sharesPort || versions.some((version) => tokens.accepts(version)))
       new Call(proxy, exchange, { caller, request, findings, versions, isExempt, isExpired, other }).start();
     else if (unread === LARGE_BODY) exchange.fail(413);
-    // Nothing proves who sent it, so the program must not get it.
+    // Nothing proves who sent Slack's SSL check, so the proxy responds itself, and the program never receives it.
     else if (isSslCheck(plan.places, request)) exchange.acknowledge();
     else refuse(plan, exchange);
   }
@@ -103,6 +115,10 @@ export class Admission {
     return untilMs !== undefined && untilMs < this.#clock.now();
   }
 
+  /**
+   * Searches for the secret outside the configured locations. Returns the match, and records it for a warning if its
+   * version is accepted. Returns `undefined` if there is no match, or only an expired one.
+   */
   #findMisplaced(request: RequestText): Proof | undefined {
     const { tokens, search, notices } = this.#proxy;
     const found = findMisplaced(request, tokens, search.form);
@@ -111,6 +127,10 @@ export class Admission {
     return found.proof;
   }
 
+  /**
+   * Describes a request without the secret. If the port is not shared, it also records that the proxy is about to
+   * refuse another credential or a CORS preflight.
+   */
   #describeOther(
     { address }: Caller,
     { headers, body }: RequestText,
@@ -128,7 +148,8 @@ export class Admission {
         `${credential ? 'another credential' : 'a preflight'} from ${address}`,
         this.#clock.monotonic(),
       );
-    // Such as a browser's WebSocket with a session, where only the login form has the secret.
+    // A request with another credential, such as a browser's WebSocket with a session cookie, is assumed not to hide
+    // the secret in an unread part. Only the login form contains the secret then.
     if (credential !== '' && !search.isPassive && !search.isSigned(headers)) return { credential, unread: undefined };
     const isSkipped = search.hasBodyFields && body === undefined && credential === '';
     return { credential, unread: unread ?? (isSkipped ? 'a body of another type' : undefined) };

@@ -1,4 +1,11 @@
-/** One request that the proxy has admitted: how it reaches the program, and when it is sent again. */
+/**
+ * The life cycle of one request that the token-checking proxy of `--listen` has admitted. The request enters the gate,
+ * which holds it while the program restarts. It is then forwarded with the program's own token in place of the
+ * caller's, and the response's status is recorded as evidence of whether the program accepts that token. A GET or HEAD
+ * without a body may be sent again, after a broken connection or with the program's previous token.
+ *
+ * On a shared port, requests without the secret are forwarded too, because the program has other kinds of login.
+ */
 
 import { Socket } from 'node:net';
 import { RollcallError } from '@rollcall/core/errors';
@@ -30,18 +37,21 @@ export interface Target {
   readonly others?: OtherCallers | undefined;
 }
 
-/** The proxy as a call sees it. Tokens and target can change while the call is held or running. */
+/** The parts of the proxy that a call uses. The tokens and the target can change while the call is held or running. */
 export interface ProxyState {
   readonly plan: ProxyPlan;
   readonly search: Search;
   readonly gate: Gate<Call>;
   readonly tokens: KnownTokens;
   readonly notices: Notices;
-  /** The process that gets new requests. `undefined` while the program starts or restarts. */
+  /** The process that receives new requests. `undefined` while the program starts or restarts. */
   readonly target: Target | undefined;
   readonly isStopping: boolean;
   readonly log: UseLog | undefined;
-  /** The agent's probe has the plain token in the head of HTTP/1, which this program would not understand. */
+  /**
+   * The proxy must answer the agent's probes itself. A probe sends the plain token in an HTTP/1 request, which this
+   * program would not understand.
+   */
   readonly answersProbes: boolean;
   readonly hasServed: boolean;
   countUse(version: number, caller: Caller): void;
@@ -54,28 +64,34 @@ export interface Caller {
   readonly userAgent: string;
 }
 
-/** A request without our secret. */
+/** A request that does not contain the secret that the proxy checks. */
 export interface OtherRequest {
-  /** Empty if it has none that the proxy knows of. */
+  /** The request's other credential. Empty if it has none that the proxy recognizes. */
   readonly credential: string;
-  /** What kept the proxy from looking everywhere. */
+  /** What prevented the proxy from searching the whole request for the secret, such as a compressed body. */
   readonly unread: string | undefined;
 }
 
+/** What `Admission` has found out about a request. */
 interface Admitted {
   readonly caller: Caller;
   readonly request: RequestText;
+  /** Where the request contains the secret. */
   readonly findings: readonly Finding[];
   readonly versions: readonly number[];
   /** The path needs no token. */
   readonly isExempt: boolean;
-  /** It has only expired JWTs or signatures. Their refusal says nothing about the key, and only their success is a use. */
+  /**
+   * The request contains only expired JWTs or signatures. Its refusal says nothing about the key, and it counts as a
+   * use only if it succeeds.
+   */
   readonly isExpired: boolean;
   readonly other: OtherRequest | undefined;
 }
 
 const BROKEN_CONNECTION: ReadonlySet<string | undefined> = new Set(['ECONNRESET', 'EPIPE']);
 
+/** One admitted request, from its arrival at the gate until its response has finished. */
 export class Call implements Watcher, Passage {
   readonly exchange: Exchange;
   readonly method: string;
@@ -92,7 +108,7 @@ export class Call implements Watcher, Passage {
   readonly #admitted: Admitted;
   /** A request is sent again after a broken connection, but only once for each process. */
   #mayRetry = true;
-  /** The process that has refused the request, and gets it again with the previous token. */
+  /** Identifies the process that has refused the request, and that receives it again with the previous token. */
   #refusedBy: ProgramAnswers | undefined;
 
   constructor(proxy: ProxyState, exchange: Exchange, admitted: Admitted) {
@@ -110,13 +126,17 @@ export class Call implements Watcher, Passage {
     return this.exchange.isStream;
   }
 
-  /** The gate then calls `pass`, at once or after a restart, or else `turnAway`. */
+  /** Enters the gate, which then calls `pass`, immediately or after a restart, or else `turnAway`. */
   start(): void {
     this.caller.connection.calls.add(this);
     this.exchange.onEnd(() => this.end());
     this.#proxy.gate.enter(this);
   }
 
+  /**
+   * Forwards the request to the current process. Responds with 503 if there is none, and with 401 if the request needs
+   * a token and none of its versions is still accepted. `onConnect` releases the next held request.
+   */
   pass(onConnect?: () => void): void {
     this.onConnect = undefined;
     if (onConnect !== undefined) this.#leaveQueue(onConnect);
@@ -129,13 +149,15 @@ export class Call implements Watcher, Passage {
     else refuse(plan, this.exchange);
   }
 
+  /** Responds with 503, and asks the caller to retry in a second. */
   turnAway(): void {
     this.exchange.fail(503, { 'Retry-After': '1' });
   }
 
   /**
-   * A refusal has two possible causes: the program still uses its previous token, or the route has a login of its own.
-   * If a route's first answer is a refusal, sending the request again with the previous token tells them apart.
+   * Returns true, and sends the request again with the previous token, if that can explain a refusal. A refusal has two
+   * possible causes: the program still uses its previous token, or the route has a login of its own. If the first
+   * response on a route is a refusal, the second attempt distinguishes the two.
    */
   repeatsAfter(status: number): boolean {
     const target = this.#evaluatedTarget();
@@ -148,11 +170,12 @@ export class Call implements Watcher, Passage {
     return true;
   }
 
+  /** Records the status of the program's response, as evidence of whether the program accepts its token. */
   onStatus(status: number): void {
     const { other, isExpired, request } = this.#admitted;
     if (other !== undefined) this.#recordOther(other, status);
     if (isExpired && isSuccess(status)) for (const version of this.versions) this.#proxy.countUse(version, this.caller);
-    // A program that checks bodies refuses as it does for any other fault in them.
+    // A program that verifies signed bodies may respond to a wrong key as it does to any other fault in the body.
     const isBodyRefused = Boolean(request.body) && this.#proxy.search.isPassive && (status === 400 || status === 500);
     const answers = this.#evaluatedTarget()?.answers;
     if (answers === undefined) return;
@@ -160,10 +183,11 @@ export class Call implements Watcher, Passage {
     else recordAnswer(answers, routeOf(this.method, this.url), isBodyRefused ? 401 : status);
   }
 
+  /** Handles a failed connection to the program: sends the request again, cuts the connection, or responds with 502. */
   onFailure(code: string | undefined): void {
     if (code?.startsWith('HPE_')) warnAbout(new RollcallError('run_response_malformed', { cause: code }));
     if (BROKEN_CONNECTION.has(code) && this.#mayRetry && this.#isRepeatable()) {
-      // A restart has cut a long poll, or the program has closed an idle connection just as the request left.
+      // A restart has cut a long poll, or the program has closed an idle connection just as the request was sent.
       this.#mayRetry = false;
       this.#repeat();
     } else if (this.#proxy.isStopping) {
@@ -174,12 +198,16 @@ export class Call implements Watcher, Passage {
     else this.exchange.fail(502);
   }
 
-  /** A stream would keep the process from stopping. Another request may be sent again to the next process. */
+  /**
+   * Prepares for the stop of the request's process. It cuts a stream, which would keep the process from stopping. Any
+   * other request may be sent again to the next process.
+   */
   onProcessStop(): void {
     this.#mayRetry = true;
     if (this.isStream) this.exchange.cut();
   }
 
+  /** Releases the call's resources, and leaves the gate. Repeated calls do nothing. */
   end(): void {
     const { connection } = this.caller;
     if (!connection.calls.delete(this)) return;
@@ -188,7 +216,10 @@ export class Call implements Watcher, Passage {
     this.#proxy.gate.leave(this);
   }
 
-  /** Held requests leave the queue in turn, so that they do not flood a program that has just started. */
+  /**
+   * Arranges when the next held request is released. Held requests leave the queue gradually, so that they do not flood
+   * a program that has just started.
+   */
   #leaveQueue(releaseNext: () => void): void {
     const { connection } = this.caller;
     // HTTP/2 needs one connection for any number of requests.
@@ -203,7 +234,8 @@ export class Call implements Watcher, Passage {
     const { request, findings } = this.#admitted;
     const needsPrevious = this.#refusedBy === target.answers || target.answers.hasKeptToken === true;
     const { token, version: own } = needsPrevious ? (target.previous ?? target) : target;
-    // The program may still have a disabled version. With a wrong one, it gives its usual answer, such as a login page.
+    // Replace a disabled version with a wrong token, because the program may still accept the disabled one. The program
+    // then gives its usual response, such as a login page.
     const sent = replaceSecret(request, findings, (version) =>
       this.#proxy.tokens.accepts(version)
         ? { token, isNewer: !this.#isOlder(own, version) }
@@ -216,12 +248,13 @@ export class Call implements Watcher, Passage {
     }
   }
 
-  /** A pod learns the order of its versions from the agent. */
+  /** Returns whether version `one` is older than `other`. A pod learns the order of its versions from the agent. */
   #isOlder(one: number, other: number): boolean {
     const { log } = this.#proxy;
     return log ? (log.versions.get(one) ?? Number.NaN) < (log.versions.get(other) ?? Number.NaN) : one < other;
   }
 
+  /** Records the response to a request without the secret, to detect callers that a rotation could lock out. */
   #recordOther({ credential, unread }: OtherRequest, status: number): void {
     const { notices } = this.#proxy;
     const caller = `${this.caller.address} ${this.userAgent.slice(0, limits.userAgentCharacters)}`.trim();
@@ -232,12 +265,15 @@ export class Call implements Watcher, Passage {
     notices.unread ??= unread && `${unread} from ${this.caller.address}`;
   }
 
-  /** A response shows whether the current process knows its token only if the request had it, and the path needs it. */
+  /**
+   * Returns the current process if this request's response shows whether that process accepts its token, and otherwise
+   * `undefined`. That requires a request with an accepted token, to a path that needs one.
+   */
   #evaluatedTarget(): Target | undefined {
     const { isExempt, isExpired, findings } = this.#admitted;
-    const isTelling =
+    const isEvidence =
       !isExempt && !isExpired && findings.length > 0 && this.versions.length > 0 && this.sentTo === this.#proxy.target;
-    return isTelling ? this.sentTo : undefined;
+    return isEvidence ? this.sentTo : undefined;
   }
 
   #isRepeatable(): boolean {
@@ -249,6 +285,7 @@ export class Call implements Watcher, Passage {
   }
 }
 
+/** Responds with 401 and the matching `WWW-Authenticate` challenge. */
 export function refuse({ places }: ProxyPlan, exchange: Exchange): void {
   exchange.fail(401, { 'WWW-Authenticate': `${places.basicUser === undefined ? 'Bearer' : 'Basic'} realm="service"` });
 }

@@ -1,4 +1,8 @@
-/** In a wrapper or relay: checks that a request is meant for this pod, and that a question comes from the agent. */
+/**
+ * Protects the endpoint from which the cluster's agent fetches a pod's token usage. It runs in the pod's wrapper
+ * (`rollcall run`) or relay (the sidecar for Rollcall's libraries). It checks that a request has reached the intended
+ * pod, and that a usage query is signed by the agent.
+ */
 import { randomUUID } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { networkInterfaces } from 'node:os';
@@ -15,19 +19,23 @@ import {
 } from '../../proxy/pod-messages.ts';
 import { attempt, readIfPresent } from '../files/usable-files.ts';
 
+/** Authenticates and answers the agent's queries to one pod. */
 export class PodGuard {
   readonly #file: string;
-  /** Outlasts the file, which a reapplied manifest may remove. */
+  /** The agent's public keys. They are kept if the file disappears, because a reapplied manifest may remove it. */
   #keys = '';
   #nonce: string = randomUUID();
 
-  /** `mount` is the directory of the Secret. */
+  /** `mount` is the directory of the mounted Secret. */
   constructor(mount: string) {
     this.#file = join(mount, AGENT_KEYS);
     this.#readKeys();
   }
 
-  /** Refuses a request that a mesh has sent here instead of to another pod, and then returns true. */
+  /**
+   * Rejects a request that is addressed to another pod, as when a service mesh has rerouted it, and returns true.
+   * Returns false if the request is for this pod, or specifies no pod.
+   */
   rejectMisdirected(response: ServerResponse): boolean {
     const address = response.req.headers[POD_HEADERS.address];
     if (address === undefined) return false;
@@ -36,7 +44,10 @@ export class PodGuard {
     return response.writableEnded;
   }
 
-  /** Call `rejectMisdirected` first. */
+  /**
+   * Responds to the agent's usage query with the result of `answerTo`. Responds with 401 if the query is unauthorized
+   * or malformed, or if `answerTo` returns `undefined`. The caller must first call `rejectMisdirected`.
+   */
   answer(response: ServerResponse, answerTo: (question: PodQuestion) => PodAnswer | undefined): void {
     const mounted = this.#readKeys();
     const text = String(response.req.headers[USES_HEADER]);
@@ -50,20 +61,22 @@ export class PodGuard {
       [POD_HEADERS.keys]: mounted.join(' '),
       'Cache-Control': 'no-store',
       'Content-Type': 'application/json',
-      // An agent of 0.4 refuses an answer without it.
+      // An agent of 0.4 refuses a response without this header.
       'Content-Length': Buffer.byteLength(body),
     });
     response.end(body);
   }
 
+  /** Updates the stored keys from the file, if it exists, and returns the keys that the file contains now. */
   #readKeys(): readonly string[] {
     const text = attempt(() => readIfPresent(this.#file));
     this.#keys = text?.trim() ?? this.#keys;
     return parseKeys(text ?? '');
   }
 
+  /** Returns whether a query is authorized. A valid signature uses up the nonce, so that it cannot be replayed. */
   #admits({ headers }: IncomingMessage, question: string): boolean {
-    // An agent of 0.4 has no key. It connects directly, unlike a caller from outside the cluster.
+    // An agent of 0.4 has no key. Accept only direct connections then, which excludes callers behind an ingress.
     if (this.#keys === '') return !headers['x-forwarded-for'];
     const signed = { address: String(headers[POD_HEADERS.address]), nonce: this.#nonce, question };
     if (!isSignedBy(parseKeys(this.#keys), signed, String(headers[POD_HEADERS.signature]))) return false;
@@ -72,7 +85,7 @@ export class PodGuard {
   }
 }
 
-/** The pod's own sidecar may connect over loopback. */
+/** Returns whether `address` belongs to this pod. All interfaces count, because a sidecar may connect over loopback. */
 function isOwnAddress(address: string, { socket }: IncomingMessage): boolean {
   if (address === plainAddress(socket.localAddress ?? '')) return true;
   return Object.values(attempt(networkInterfaces) ?? {}).some((all) => all?.some((one) => one.address === address));

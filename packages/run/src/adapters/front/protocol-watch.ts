@@ -1,4 +1,9 @@
-/** Tests whether the server behind one port of a front still speaks plain HTTP. `protocol-mismatch.ts` has the rules. */
+/**
+ * Tests whether the server behind one port of a token-checking front (proxy) still speaks plain HTTP. If the server
+ * turns on TLS or changes its protocol, the front can no longer forward its requests, and must report a mismatch. A
+ * test runs when something suggests such a change, and repeats while the mismatch lasts. `protocol-mismatch.ts`
+ * contains the rules for when to test and how to interpret the results.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Presentation } from '../../places/place.ts';
 import type { Address } from '../../plan.ts';
@@ -26,6 +31,7 @@ export interface WatchedServer {
 const ANSWER_MS = 5_000;
 const CONFIRM_MS = 1_000;
 
+/** Schedules and runs the protocol tests for one port. */
 export class ProtocolWatch {
   readonly #server: WatchedServer;
   readonly #now: () => number;
@@ -41,6 +47,7 @@ export class ProtocolWatch {
     this.#now = now;
   }
 
+  /** The mismatch that the last test found, or `undefined` if there is none. */
   get mismatch(): Mismatch | undefined {
     return this.#finding?.mismatch;
   }
@@ -81,10 +88,11 @@ export class ProtocolWatch {
     this.#finding = mismatch && { mismatch, at: to };
   }
 
+  /** Tries a TLS handshake and then an HTTP request, and resolves to both results. */
   async #askServer(to: Address): Promise<ServerAnswers> {
     const handshake = await tryHandshake(to);
     const question = { path: this.#server.readyPath, timeoutMs: ANSWER_MS };
-    // A TLS port does not get the token in plain text.
+    // Never send the token in plain text to a TLS port.
     if (handshake === 'tls') return { handshake, http: await classify(to, () => askHttp1({ ...question, to })) };
     // Some servers close the connection of a caller without the token, so only the readiness request proves a change.
     const askAsBefore = async (): Promise<ServerAnswers['http']> => {
@@ -93,12 +101,12 @@ export class ProtocolWatch {
       return classify(ready.to, async () => (await examine({ ...question, to: ready.to }, ready.ways))?.status);
     };
     const first = await askAsBefore();
-    // A server that is just stopping closes connections too.
+    // Confirm a closed connection with a second request, because a server that is just stopping closes them too.
     return { handshake, http: first === 'closed' ? await sleep(CONFIRM_MS).then(askAsBefore) : first };
   }
 }
 
-/** Resolves to the status that `ask` gets, or to the reason why it gets none. */
+/** Resolves to the HTTP status that `ask` receives, or to the reason why it receives none. */
 async function classify(to: Address, ask: () => Promise<number | undefined>): Promise<ServerAnswers['http']> {
   const startMs = performance.now();
   const status = await ask();

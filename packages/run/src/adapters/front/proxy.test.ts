@@ -151,7 +151,7 @@ it('lets the program answer Expect, answer early, and fail, all on one connectio
   await send('GET / HTTP/1.0\r\nX-Node-Token: new\r\n\r\n').gets(/\r\n\r\ndone$/);
 });
 
-it('carries a WebSocket until its version ends, and no refused upgrade', async () => {
+it('forwards a WebSocket until its version is disabled, and opens no tunnel for a refused upgrade', async () => {
   const { send, proxy } = await start();
   const upgrade = ['Connection: Upgrade', 'Upgrade: websocket'];
   await send(head('GET /', ...upgrade)).gets(' 401 ');
@@ -311,7 +311,7 @@ it('moves an open connection to the next process, while the previous one finishe
   expect(await ended).toBe(true);
 });
 
-it('does not take back its report of a stop', async () => {
+it('never reports that it is running after it has reported a stop', async () => {
   const { proxy, to } = await start();
   const socket = join(tmpdir(), `rc-uses-${process.pid}-${to.port}.sock`);
   const reports: string[] = [];

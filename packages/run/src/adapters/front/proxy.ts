@@ -1,9 +1,10 @@
 /**
- * The proxy of `rollcall run --listen`. It accepts every current version of a token for a program that knows only one.
+ * The HTTP proxy of `--listen`. It accepts every current version of a token on behalf of a program that knows only one,
+ * and reports to the agent who has used which version. `TokenFront` controls it. Each request passes three stages:
  *
  * 1. The `Admission` finds the secret in a request, and counts its caller for the agent.
  * 2. The `Gate` holds the request while the program restarts.
- * 3. The `Call` puts the program's version into the request, and forwards it.
+ * 3. The `Call` replaces the caller's token with the program's, and forwards the request.
  */
 import { randomInt } from 'node:crypto';
 import { Socket } from 'node:net';
@@ -32,6 +33,7 @@ const LAST_RESPONSES_MS = 5_000;
 const LINGER_MS = 30_000;
 const IDLE_MS = 2_000;
 
+/** The HTTP proxy of one program. Its owner sets the tokens with `update`, and the program's process with `serve`. */
 export class TokenProxy implements ProxyState {
   readonly id: number = randomInt(CLAIM_IDS);
   readonly plan: ProxyPlan;
@@ -42,16 +44,19 @@ export class TokenProxy implements ProxyState {
   readonly search: Search;
   readonly notices: Notices = new Notices();
   readonly ports: OpenPorts = new OpenPorts();
-  /** The ports at which the program has answered only HTTP/2. */
+  /** The ports at which the program has responded only to HTTP/2. */
   http2Ports: ReadonlySet<Port> = new Set();
   readonly #clock = createSystemClock();
   readonly #connections = new Map<Exchange['carrier'], Connection>();
   readonly #admission: Admission;
   #keepsAlive = true;
+  /**
+   * The proxy reports usage only once this is true, because the agent treats a report as proof of a working service.
+   */
   hasServed = false;
   #isClosed = false;
 
-  /** In a pod, the callers wait here until the cluster's agent fetches them. */
+  /** In a pod, the record of callers, which the cluster's agent fetches. */
   readonly log: UseLog | undefined;
   readonly #guard: PodGuard | undefined;
   /** On a host, the proxy sends its callers to the agent's socket. */
@@ -60,7 +65,7 @@ export class TokenProxy implements ProxyState {
   #nextReportMs = 0;
   #reporting: Promise<void> | undefined;
 
-  /** In a pod, `mount` is the directory of the Secret. */
+  /** In a pod, `mount` is the directory of the mounted Secret. */
   constructor(plan: ProxyPlan, mount?: string) {
     this.plan = plan;
     this.search = new Search(plan.places);
@@ -74,7 +79,10 @@ export class TokenProxy implements ProxyState {
     return this.search.isPassive || this.http2Ports.size > 0;
   }
 
-  /** Requests are held until `serve`. `onUnparsed` is called for each caller that sends something other than HTTP. */
+  /**
+   * Opens the ports. Requests are held until `serve`. `onUnparsed` is called for each caller that sends something other
+   * than HTTP.
+   */
   async listen(onUnparsed?: (port: Port, caller: Socket) => void): Promise<void> {
     await this.ports.open(this.plan.ports, (port) =>
       createProxyServer(this.plan.tls, {
@@ -88,7 +96,7 @@ export class TokenProxy implements ProxyState {
     );
   }
 
-  /** Sets the tokens. Call this several times a second, because it also applies the time limits and sends the reports. */
+  /** Sets the tokens. Call this several times a second, because it also applies time limits and sends usage reports. */
   update({ accept, disabled, socket }: Tokens): void {
     const nowMs = this.#clock.monotonic();
     const before = this.tokens;
@@ -101,7 +109,7 @@ export class TokenProxy implements ProxyState {
     if (!hasChanged && nowMs < this.#nextReportMs) return;
     this.#nextReportMs = nowMs + REPORT_MS;
     this.#checkLongCalls();
-    // The agent takes a report as proof of a working service.
+    // The agent treats a report as proof of a working service.
     if (!this.hasServed || this.#isClosed) return;
     this.#reporting ??= this.#report(false).finally(() => {
       this.#reporting = undefined;
@@ -126,7 +134,10 @@ export class TokenProxy implements ProxyState {
     return this.gate.awaitEnd((call) => call.sentTo === target, timeoutMs);
   }
 
-  /** Ends the streams and idle connections, which would keep the process from stopping. */
+  /**
+   * Closes a process's streams and idle connections, which would keep it from stopping. If the process has been
+   * receiving the traffic, new requests are held.
+   */
   disconnect(target: Target): void {
     if (target === this.target) {
       this.gate.close();
@@ -136,7 +147,10 @@ export class TokenProxy implements ProxyState {
     for (const connection of this.#connections.values()) if (connection.target === target) connection.closeUplink();
   }
 
-  /** Keeps serving while callers move to other pods, or to the program itself. */
+  /**
+   * Keeps serving while callers move to other pods, or to the program itself, and tells each caller to close its
+   * connection. Resolves when the callers have left, or after a time limit.
+   */
   async linger(): Promise<void> {
     this.#keepsAlive = false;
     const isRestarting = (): boolean => this.hasServed && this.target === undefined;
@@ -144,13 +158,13 @@ export class TokenProxy implements ProxyState {
     for (const { exchange } of this.gate.running) exchange.makeLast();
     const untilMs = this.#clock.monotonic() + LINGER_MS;
     do {
-      // A caller that is busy sends a further request meanwhile, and learns from its answer that it was the last.
+      // A busy caller sends another request meanwhile, and learns from the response that its connection will close.
       await this.#clock.sleep(IDLE_MS);
       this.endIdleConnections();
     } while (this.gate.running.size > 0 && this.#clock.monotonic() < untilMs);
   }
 
-  /** Ends the connections without a running request, also if one is held. */
+  /** Closes the connections that have no running request, including those whose request is held. */
   endIdleConnections(): void {
     for (const [carrier, { calls, readings }] of this.#connections) {
       if (readings.size > 0 || [...calls].some((call) => this.gate.running.has(call as Call))) continue;
@@ -159,12 +173,13 @@ export class TokenProxy implements ProxyState {
     }
   }
 
+  /** Undoes `linger`, so that connections are kept alive again. */
   resume(): void {
     this.#keepsAlive = true;
     this.log?.resume();
   }
 
-  /** The program is stopping for good. Closes the proxy's port once the program has closed its own. */
+  /** Closes the proxy's ports once the program has closed its own. Call this when the program stops permanently. */
   async followStop(): Promise<void> {
     if (this.isStopping) return;
     this.isStopping = true;
@@ -173,11 +188,15 @@ export class TokenProxy implements ProxyState {
     await this.ports.closeAfter(this.target?.to);
   }
 
+  /** Stops accepting new connections. */
   closePorts(): void {
     this.ports.close();
   }
 
-  /** Turns away the held requests, waits briefly for the running ones, and sends the last report. */
+  /**
+   * Closes the ports, rejects the held requests, waits up to 5 seconds for the running ones, and sends the last report.
+   * `isOrderly` tells the agent that the program has stopped too.
+   */
   async close(isOrderly: boolean): Promise<void> {
     this.closePorts();
     this.gate.expire(Number.POSITIVE_INFINITY);
@@ -190,6 +209,7 @@ export class TokenProxy implements ProxyState {
     await this.#report(isOrderly);
   }
 
+  /** Records a use of a version for the agent. Ignores versions that the agent has not listed. */
   countUse(version: number, { address, userAgent }: Caller): void {
     if (this.tokens.isListed(version)) (this.log ?? this.#reports).count(version, address, userAgent);
   }
@@ -221,7 +241,7 @@ export class TokenProxy implements ProxyState {
     return connection;
   }
 
-  /** A stream or a long poll counts as a use in every report, and is cut once its version is no longer accepted. */
+  /** Counts each stream or long poll as a use in every report, and cuts it once its version is no longer accepted. */
   #checkLongCalls(): void {
     for (const call of this.gate.running) {
       for (const version of call.ranAtLastReport ? call.versions : []) {

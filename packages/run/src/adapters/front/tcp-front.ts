@@ -1,4 +1,9 @@
-/** The front of `--hold`: plain TCP, for any protocol. It checks no token. */
+/**
+ * The front of `--hold`: a plain TCP proxy for any protocol, which holds new connections while the program restarts. It
+ * checks no token. Each connection is a `TcpLink`, and waits at a gate that is closed during a restart. An HTTP/1
+ * connection can be parked between two requests, so that the caller stays connected through the restart. `front.ts`
+ * documents the methods of the `Front` interface.
+ */
 import { createServer } from 'node:net';
 import type { Claim } from '@rollcall/core/internal/run';
 import { createSystemClock } from '@rollcall/protocol/adapters/clock';
@@ -12,24 +17,31 @@ import { OpenPorts } from './port.ts';
 import { type LinkOwner, TcpLink } from './tcp-link.ts';
 
 const CONNECT_AGAIN_MS = 100;
-const BACKLOG_LOOK_MS = 50;
-/** For a program that waits for its connections before it stops, but does not notice the end of their input. */
+const BACKLOG_POLL_MS = 50;
+/**
+ * How long after `disconnect` the remaining connections are cut. Some programs wait for their connections before they
+ * stop, but do not notice the end of their input.
+ */
 const CUT_AFTER_MS = 2_000;
 const LAST_BYTES_MS = 5_000;
-/** No process closes a parked connection. Load balancers keep an idle one for up to 10 minutes, and should close first. */
+/**
+ * How long a parked connection stays open. It has no process that would close it. Load balancers keep an idle
+ * connection for up to 10 minutes, and should be the ones to close it.
+ */
 const PARKED_MS = 900_000;
 
+/** A `Front` that only holds connections. */
 export class TcpFront implements Front {
   readonly #plan: PortPlan;
   readonly #clock = createSystemClock();
   readonly #gate: ConnectionGate<TcpLink>;
   readonly #ports = new OpenPorts();
   readonly #links = new Set<TcpLink>();
-  /** The links that are outside the gate until their next request, with the time at which each is closed. */
+  /** The parked links, which are outside the gate until their next request, with the time at which each is closed. */
   readonly #parked = new Map<TcpLink, number>();
   /** The links that the program has refused, and that wait for their next try. */
   readonly #refused = new Set<TcpLink>();
-  /** The process that gets new connections. */
+  /** The process that receives new connections. */
   #backend: Backend | undefined;
   #isStopping = false;
 
@@ -82,6 +94,10 @@ export class TcpFront implements Front {
     return false;
   }
 
+  /**
+   * Resolves to `ready` if the process accepts a connection at every port or, where a readiness path is set, responds
+   * there with a status below 500. Resolves to `taken` if another user has a port, and otherwise to `waiting`.
+   */
   async probe(backend: Backend, timeoutMs: number): Promise<Readiness> {
     for (const { to = backend.to, readyPath: path } of this.#plan.ports) {
       const listener = await inspectBackend(to, this.#ports.addresses);
@@ -124,13 +140,14 @@ export class TcpFront implements Front {
     });
   }
 
+  /** Resets all connections that are waiting for the program. */
   turnAway(): void {
     this.#gate.expire(Number.POSITIVE_INFINITY);
     for (const link of this.#refused) link.turnAway();
     this.#refused.clear();
   }
 
-  /** Call this once no new connections arrive. It ends the open ones, each between two requests if it can. */
+  /** Closes the open connections, each between two requests if possible. Call this once no new connections arrive. */
   linger(): Promise<void> {
     const act = (wait: Pick<Wait, 'hasBacklog'>): Promise<void> =>
       linger(this.#clock, this.#links, () => wait.hasBacklog());
@@ -143,6 +160,7 @@ export class TcpFront implements Front {
     await this.#ports.closeAfter(this.#backend?.to);
   }
 
+  /** Closes the ports, resets held connections, and waits up to 5 seconds for the last responses to be delivered. */
   async close(): Promise<void> {
     this.#isStopping = true;
     this.#ports.close();
@@ -161,7 +179,10 @@ export class TcpFront implements Front {
     }
   }
 
-  /** The program has closed its port. If it has failed in a restart, the way back can still serve the connection. */
+  /**
+   * Retries a connection that the program has refused, until the hold timeout. If the program has failed in a restart,
+   * the process that the rollback starts can still serve the connection.
+   */
   #passAgain(link: TcpLink): void {
     if (this.#isStopping || this.#clock.monotonic() - link.arrivedAtMs >= this.#plan.holdTimeoutMs) link.turnAway();
     else {
@@ -172,13 +193,14 @@ export class TcpFront implements Front {
     }
   }
 
+  /** Runs `act`, and meanwhile keeps track of whether the program has connections that it has not accepted yet. */
   async #watchBacklog({ to }: Backend, timeoutMs: () => number, act: (wait: Wait) => Promise<void>): Promise<void> {
     const read = async (): Promise<boolean> =>
       (await Promise.all(this.#plan.ports.map((port) => readBacklog(port.to ?? to)))).some(Boolean);
     let hasBacklog = await read();
     const done = new AbortController();
     const acting = act({ timeoutMs, hasBacklog: () => hasBacklog }).finally(() => done.abort());
-    for (; !done.signal.aborted; await this.#clock.sleep(BACKLOG_LOOK_MS, done.signal)) hasBacklog = await read();
+    for (; !done.signal.aborted; await this.#clock.sleep(BACKLOG_POLL_MS, done.signal)) hasBacklog = await read();
     await acting;
   }
 }

@@ -1,6 +1,10 @@
 /**
- * One connection through the front of `--hold`. It passes bytes unchanged, and the end of each direction by itself.
- * Between two HTTP/1 requests it can be parked: the caller stays connected, and its next request gets a new connection.
+ * One caller's connection through the front of `--hold`, the TCP proxy that holds connections while a program restarts.
+ * The link passes bytes unchanged, and passes on the end of each direction separately.
+ *
+ * A link first waits for a process of the program, and is then joined to a connection to that process. Between two
+ * HTTP/1 requests it can be parked: the connection to the program is closed, but the caller stays connected. Its next
+ * request wakes the link, which then waits for a process again.
  */
 import type { Socket } from 'node:net';
 import type { Link } from '../../proxy/connection-gate.ts';
@@ -10,13 +14,14 @@ import { writeCopy } from '../../proxy/write-copy.ts';
 import { dialReading } from '../system/dial.ts';
 import type { Backend } from './front.ts';
 
+/** What a link needs from its `TcpFront`. */
 export interface LinkOwner {
   /** The fixed address of the program for this port. */
   readonly to: Backend['to'] | undefined;
   now(): number;
-  /** The process that has the traffic. */
+  /** Returns the process that receives the traffic, or `undefined` if there is none. */
   backend(): Backend | undefined;
-  /** Nothing has been sent, so the connection can be passed again. */
+  /** The program has refused the connection. Nothing has been sent, so the link can be passed again. */
   onRefused(link: TcpLink): void;
   onPark(link: TcpLink): void;
   /** A parked link needs a process again. */
@@ -24,6 +29,7 @@ export interface LinkOwner {
   onClose(link: TcpLink): void;
 }
 
+/** Forwards bytes between one caller and the program. */
 export class TcpLink implements Link, LingeringLink {
   /** When the link last began to wait for a process. */
   arrivedAtMs: number;
@@ -34,9 +40,10 @@ export class TcpLink implements Link, LingeringLink {
   #program: Socket | undefined;
   #isJoined = false;
   #isParked = false;
+  /** The link will be parked as soon as the current response is complete. */
   #isMoving = false;
   #saysClose = false;
-  /** The caller is paused at the start of a request that this process must not get. */
+  /** The caller is paused at the start of a request that the current process must not receive. */
   #holdsRequest = false;
 
   /** `caller` must be paused, so that its bytes wait in the kernel. */
@@ -46,16 +53,19 @@ export class TcpLink implements Link, LingeringLink {
     this.arrivedAtMs = owner.now();
     this.conversation = new Conversation(this.arrivedAtMs);
     caller.on('error', () => undefined);
-    caller.on('data', (bytes: Buffer) => this.#hearCaller(bytes));
+    caller.on('data', (bytes: Buffer) => this.#onCallerData(bytes));
     caller.on('end', () => (this.#isParked ? this.hangUp() : this.finish()));
     caller.once('close', () => {
-      // After an orderly end, the caller's last bytes may still be on their way to the program.
+      // After an orderly close, the caller's last bytes may still be on their way to the program.
       if (!caller.readableEnded || !caller.writableFinished) this.#program?.destroy();
       if (this.#program?.destroyed === false) this.#program.once('close', () => owner.onClose(this));
       else owner.onClose(this);
     });
   }
 
+  /**
+   * Connects to the current process, and calls `onConnect` once connected. Resets the caller if there is no process.
+   */
   pass(onConnect?: () => void): void {
     this.backend = this.#owner.backend();
     if (this.backend === undefined) {
@@ -71,7 +81,7 @@ export class TcpLink implements Link, LingeringLink {
     const read = (bytes: Buffer): void => {
       if (this.#program !== program) return;
       join();
-      this.#hearProgram(program, bytes);
+      this.#onProgramData(program, bytes);
     };
     const onRefused = ({ code }: NodeJS.ErrnoException): void =>
       code === 'front_path_broken' ? this.turnAway() : this.#owner.onRefused(this);
@@ -79,12 +89,18 @@ export class TcpLink implements Link, LingeringLink {
     this.#program = program.once('error', onRefused).once('connect', join);
   }
 
-  /** A reset, so that the caller cannot take a part of an answer for the whole. */
+  /**
+   * Closes the caller's connection with a reset, so that the caller cannot mistake a partial response for a whole one.
+   */
   turnAway(): void {
     if (this.#caller.writableEnded || this.#caller.destroyed) this.#caller.destroy();
     else this.#caller.resetAndDestroy();
   }
 
+  /**
+   * Returns `over` if there is no open connection to the program, `stalled` while the link is connecting or waiting for
+   * a slow side, and otherwise `flowing`.
+   */
   flow(): ReturnType<Link['flow']> {
     const program = this.#program;
     if (program === undefined || program.destroyed || program.readableEnded) return 'over';
@@ -92,29 +108,35 @@ export class TcpLink implements Link, LingeringLink {
     return 'flowing';
   }
 
-  /** Whether the kernel has all that the program sent. */
+  /** Returns whether everything that the program sent has been handed to the kernel, or the caller has gone. */
   hasDelivered(): boolean {
     return this.#caller.writableFinished || this.#caller.destroyed;
   }
 
+  /** Closes the program's input. What the program still sends reaches the caller. */
   finish(): void {
     if (this.#isJoined) this.#program?.end();
   }
 
+  /** Parks an HTTP/1 connection between two requests, so that its next request can go to another process. */
   move(): void {
     this.#isMoving = true;
     this.#advance();
   }
 
+  /** Makes the next HTTP/1 response the last one on this connection. */
   sayClose(): void {
     this.#saysClose = true;
   }
 
-  /** The process is about to stop. A connection on which nothing has passed can move, whatever its protocol. */
+  /**
+   * Releases a process that is about to stop. A connection on which nothing has been sent moves to the next process,
+   * regardless of its protocol. Any other connection is parked if possible, or else the program's input is closed.
+   */
   leaveProcess(): void {
     if (this.#isJoined && this.conversation.isSilent && this.#program?.writable && this.flow() === 'flowing') {
       this.#park();
-      // The caller may be waiting for a greeting.
+      // Wake the link immediately, because the caller may be waiting for a greeting.
       this.#wake();
       return;
     }
@@ -122,6 +144,7 @@ export class TcpLink implements Link, LingeringLink {
     this.finish();
   }
 
+  /** Closes both sides once the caller has received everything. Does nothing while the link waits for a process. */
   hangUp(): void {
     if (!this.#isJoined && !this.#isParked) return;
     this.#detach();
@@ -129,10 +152,10 @@ export class TcpLink implements Link, LingeringLink {
     this.#caller.resume().destroySoon();
   }
 
-  /** Ends the connection to the program, whatever it is doing. */
+  /** Destroys the connection to the program in any state. The caller is reset, unless the link was still connecting. */
   cut(): void {
     const program = this.#program;
-    // The caller can still read the rest of a complete answer.
+    // The caller can still read the rest of a complete response.
     if (program === undefined || program.destroyed || program.readableEnded) return;
     if (program.connecting) this.#owner.onRefused(this);
     else this.turnAway();
@@ -152,7 +175,8 @@ export class TcpLink implements Link, LingeringLink {
     caller.resume();
   }
 
-  #hearCaller(bytes: Buffer): void {
+  /** Forwards bytes from the caller. While the link is moving, a new request is kept for the next process. */
+  #onCallerData(bytes: Buffer): void {
     const caller = this.#caller;
     const program = this.#program;
     const { http } = this.conversation;
@@ -176,7 +200,7 @@ export class TcpLink implements Link, LingeringLink {
     else if (!program.write(bytes)) this.#caller.pause();
   }
 
-  #hearProgram(program: Socket, bytes: Buffer): void {
+  #onProgramData(program: Socket, bytes: Buffer): void {
     const caller = this.#caller;
     const { http } = this.conversation;
     this.conversation.hearProgram(this.#owner.now());
@@ -188,7 +212,7 @@ export class TcpLink implements Link, LingeringLink {
     this.#advance();
   }
 
-  /** Does what has been waiting for the end of a response. */
+  /** Performs what was waiting for the end of a response: closing, parking, or releasing a held request. */
   #advance(): void {
     if (!this.#isJoined) return;
     const { state, hasSaidClose } = this.conversation.http;

@@ -64,7 +64,7 @@ it('refuses another key unless the port is shared, and says that the program mig
   expect([await shared.statusWith(derived(OLD.token)), shared.claimed()]).toEqual([200, ['shares']]);
 });
 
-it('lets no disabled version work, although the program still has it', async () => {
+it('rejects a disabled version, even though the program still accepts it', async () => {
   const { front, statusWith } = await start();
   expect(await statusWith(OLD.token)).toBe(200);
   front.poll({ accept: [NEW], disabled: [] });
@@ -140,7 +140,7 @@ it('stops sharing the port of a program that no longer checks its token', async 
   expect([await restart(), await statusWith('wrong'), await statusWith(OLD.token)]).toEqual(['worse', 401, 200]);
 });
 
-it('reports a caller whose key has ended with the switch, until the way back', async () => {
+it('reports a caller whose key stopped working at the switch, until the rollback', async () => {
   const { restart, statusWith, claimed, front } = await start();
   const search = async () => [await statusWith(derived(OLD.token)), claimed().includes('drops')];
   expect(await search()).toEqual([200, false]);
@@ -153,7 +153,7 @@ it('reports a caller whose key has ended with the switch, until the way back', a
   expect(await search()).toEqual([200, false]);
 });
 
-it('reports the token in a place that it does not watch, but not in the address of a page', async () => {
+it('reports a token in a location that it does not check, but not in the URL of a page', async () => {
   const { at, claimed } = await start();
   await ask(at, { Referer: `http://a/?token=${OLD.token}` });
   expect(claimed()).toEqual([]);

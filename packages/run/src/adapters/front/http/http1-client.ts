@@ -1,6 +1,7 @@
 /**
- * Sends requests of HTTP/1 to the program, one at a time, on a connection that stays open between them. A general client
- * costs several times as much for each new connection, and allocates a buffer for each read.
+ * A minimal HTTP/1 client with which the token-checking proxy forwards requests to the program. It sends them one at a
+ * time, on a connection that stays open between them. A general-purpose client costs several times as much for each new
+ * connection, and allocates a buffer for each read.
  */
 import type { Socket } from 'node:net';
 import type { Readable } from 'node:stream';
@@ -8,17 +9,20 @@ import type { Address } from '../../../plan.ts';
 import { type ResponseListener, ResponseReader } from '../../../proxy/response-reader.ts';
 import { dialReading } from '../../system/dial.ts';
 
-/** The chunks of `onData` are valid only during that call. If a method throws, `onFailure` follows. */
+/**
+ * A request, with the callbacks for its response. The chunks passed to `onData` are valid only during that call. If a
+ * callback throws, `onFailure` is called.
+ */
 export interface Http1Request extends ResponseListener {
   readonly method: string;
-  /** The head in Latin-1, and the body unless that is in `upload`. */
+  /** The request line and headers in Latin-1, followed by the body unless that is in `upload`. */
   readonly text: string;
   readonly upload: { readonly stream: Readable; readonly bytes: number } | undefined;
-  /** No further request may use its connection. */
+  /** No further request may use this request's connection. */
   readonly isLast: boolean;
   /** Called when the request has a connection. */
   onStart(): void;
-  /** The next request waits until this calls `proceed`. */
+  /** Called when the response is complete. The next request waits until this calls `proceed`. */
   onEnd(trailers: string[], proceed: () => void): void;
   /** The code is `ECONNRESET` if the program closes the connection too early, and `HPE_…` for a malformed response. */
   onFailure(code: string | undefined): void;
@@ -27,14 +31,15 @@ export interface Http1Request extends ResponseListener {
 interface Running {
   readonly request: Http1Request;
   readonly reader: ResponseReader;
-  /** What the socket has not received of the request. `undefined` before its head. */
+  /** How many bytes of the body have not been written to the socket yet. `undefined` until the headers are written. */
   unsentBytes: number | undefined;
   stopUpload: (() => void) | undefined;
 }
 
-/** Shorter than the idle time of common servers, so that no request meets a connection that is closing. */
+/** Shorter than the idle timeout of common servers, so that no request is sent on a connection that is closing. */
 const IDLE_MS = 900;
 
+/** A queue of requests to one address of the program, with at most one connection. */
 export class Http1Client {
   readonly #to: Address;
   readonly #headBytes: number;
@@ -47,11 +52,13 @@ export class Http1Client {
   #idleSinceMs = 0;
   #idleTimer: NodeJS.Timeout | undefined;
 
+  /** `headBytes` is the maximum size of a response's headers. */
   constructor(to: Address, headBytes: number) {
     this.#to = to;
     this.#headBytes = headBytes;
   }
 
+  /** Queues a request. It is sent once the earlier requests have finished. */
   send(request: Http1Request): void {
     this.#queue.push(request);
     this.#advance();
@@ -61,7 +68,7 @@ export class Http1Client {
   abort(request: Http1Request): void {
     if (this.#running?.request === request) {
       this.#finish(this.#running, false);
-      // If the caller has gone, its other requests are aborted first, and open no connection.
+      // Defer the next request. If the caller has gone, its other requests are then aborted before they can connect.
       setImmediate(() => this.#advance());
     } else if (this.#queue.includes(request)) this.#queue.splice(this.#queue.indexOf(request), 1);
     request.upload?.stream.resume();
@@ -72,29 +79,31 @@ export class Http1Client {
     if (this.#running?.request === request) this.#socket?.pause();
   }
 
+  /** Continues to read the response to this request after `pause`. */
   resume(request: Http1Request): void {
     if (this.#running?.request === request) this.#socket?.resume();
   }
 
-  /** Closes the sending side, if the whole of this request has left. */
+  /** Closes the sending side of the connection, if this request is running and has been sent completely. */
   endSending(request: Http1Request): void {
     if (this.#running?.request === request && this.#running.unsentBytes === 0 && this.#socket?.writable)
       this.#socket.end();
   }
 
-  /** Closes the connection after the last request that it has been given. */
+  /** Closes the connection once the queued requests have finished. */
   close(): void {
     this.#isClosing = true;
     this.#advance();
   }
 
-  /** Drops all requests without telling them. */
+  /** Closes the connection immediately, and drops all requests without calling their callbacks. */
   destroy(): void {
     this.#queue.length = 0;
     if (this.#running === undefined) this.#disconnect();
     else this.#finish(this.#running, false);
   }
 
+  /** Starts the next request if none is running, or closes the connection if `close` was called and none is left. */
   #advance(): void {
     if (this.#running !== undefined) return;
     if (this.#queue.length === 0) {
@@ -102,7 +111,7 @@ export class Http1Client {
     } else if (this.#isWaiting) return;
     else if (this.#socket === undefined) this.#startNext();
     else {
-      // The event loop first reports whether the program has closed the idle connection, or has sent anything on it.
+      // Let the event loop first report whether the program has closed the idle connection, or has sent anything on it.
       this.#isWaiting = true;
       setImmediate(() => {
         this.#isWaiting = false;
@@ -114,7 +123,7 @@ export class Http1Client {
   #startNext(): void {
     const request = this.#queue.shift();
     if (request === undefined) return;
-    // A busy event loop delays the timer.
+    // Check the idle time here too, because a busy event loop delays the idle timer.
     if (performance.now() - this.#idleSinceMs >= IDLE_MS) this.#disconnect();
     const reader = new ResponseReader(request.method, this.#headBytes, request);
     const running: Running = { request, reader, unsentBytes: undefined, stopUpload: undefined };
@@ -127,7 +136,7 @@ export class Http1Client {
     }
   }
 
-  /** It has no time limit, because a program with a short backlog accepts the held requests slowly. */
+  /** Connects without a time limit, because a program with a short backlog accepts the held requests slowly. */
   #connect(running: Running): void {
     const { tls } = this.#to;
     const read = (bytes: Buffer): void => void (this.#socket === socket && this.#read(bytes));
@@ -174,7 +183,8 @@ export class Http1Client {
 
   #complete(running: Running): void {
     const { request, reader, unsentBytes } = running;
-    // After an early response, the program would take the next request for the rest of this one.
+    // If the response came before the whole body was sent, the program would mistake the next request for the rest of
+    // this one, so the connection cannot be reused.
     const isSent = unsentBytes === 0 && this.#socket?.writable === true && this.#socket.writableLength === 0;
     this.#finish(running, isSent && reader.isReusable && !request.isLast);
     this.#isWaiting = true;
@@ -203,7 +213,7 @@ export class Http1Client {
     this.#running = undefined;
     reader.stop();
     stopUpload?.();
-    // The caller's next request follows the rest of this body.
+    // Discard the rest of this body, because the caller's next request follows it.
     request.upload?.stream.resume();
     if (!keepsConnection) {
       this.#disconnect();
@@ -223,7 +233,7 @@ export class Http1Client {
   }
 }
 
-/** Begins to pass the body in the next tick, in one packet with what is written before that. */
+/** Starts to stream the body in the next tick, in one packet with whatever is written before then. */
 function startUpload(running: Running, stream: Readable, socket: Socket): void {
   const resume = (): void => void stream.resume();
   const pass = (chunk: Buffer): void => {

@@ -1,6 +1,7 @@
 /**
- * Sends one request of HTTP/1 to the program. `Http1Client` carries ordinary requests, because it is much faster. Node's
- * client carries the others: upgrades, chunked bodies, `Expect`, trailers, and targets such as `*`.
+ * Sends one HTTP/1 request from the token-checking proxy to the program, in one of two ways. `PlainForward` sends
+ * ordinary requests through `Http1Client`, which is much faster. `forwardExactly` uses Node's client for the others:
+ * upgrades, chunked bodies, `Expect`, trailers, and targets such as `*`.
  */
 import { type IncomingMessage, type ServerResponse, request as send } from 'node:http';
 import type { Socket } from 'node:net';
@@ -15,25 +16,28 @@ import type { Http1Request } from './http1-client.ts';
 import { breakOff, type Reply, sendHeaders } from './http1-reply.ts';
 import { HEADER_BYTES, type Uplink } from './uplink.ts';
 
+/** The state of one request while it is being forwarded. */
 export interface Forwarding {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
   readonly hasBody: boolean;
   /** For an upgrade: what the caller has sent after its headers. */
   readonly head: Buffer | undefined;
+  /** The request as the program receives it, with the token replaced. */
   readonly sent: Replaced;
   readonly uplink: Uplink;
   readonly reply: Reply;
   readonly watcher: Watcher;
-  /** Ends the request to the program. */
+  /** Aborts the request to the program. */
   abort: (() => void) | undefined;
-  /** Closes the sending side toward the program, if the whole request has left. */
+  /** Closes the sending side toward the program, if the whole request has been sent. */
   passEnd: (() => void) | undefined;
 }
 
-/** A pipelined request waits while more than this of the previous response is in memory. */
+/** A pipelined request waits while more than this many bytes of the previous response are in memory. */
 const BACKLOG_BYTES = 65_536;
 
+/** Forwards an ordinary request through `Http1Client`, and passes the response to the caller's `Reply`. */
 export class PlainForward implements Http1Request {
   readonly method: string;
   readonly text: string;
@@ -53,6 +57,7 @@ export class PlainForward implements Http1Request {
     this.isLast = isLast;
   }
 
+  /** Queues the request, and sets the `abort` and `passEnd` functions of its `Forwarding`. */
   start(): void {
     const { client } = this.#forwarding.uplink;
     this.#forwarding.passEnd = () => client.endSending(this);
@@ -102,6 +107,10 @@ export class PlainForward implements Http1Request {
   }
 }
 
+/**
+ * Forwards a request through Node's client on a new connection, and sets the `abort` and `passEnd` functions of
+ * `forwarding`. Throws if the request is malformed. Later failures go to the watcher, or break off the response.
+ */
 export function forwardExactly(forwarding: Forwarding): void {
   const { request, response, head, sent, uplink, reply, watcher } = forwarding;
   const { onConnect } = watcher;
@@ -112,7 +121,8 @@ export function forwardExactly(forwarding: Forwarding): void {
     path: sent.url,
     headers: headersOf(forwarding),
     maxHeaderSize: HEADER_BYTES,
-    // For lines without CR. The connection carries one response, so nothing can be taken for the next.
+    // Accept lines without CR. This is safe because the connection carries only one response, so nothing can be
+    // mistaken for the next one.
     insecureHTTPParser: true,
   });
   forwarding.abort = () => outgoing.destroy();
@@ -127,7 +137,8 @@ export function forwardExactly(forwarding: Forwarding): void {
     program.destroy();
     watcher.onFailure('HPE_INVALID_STATUS');
   });
-  // The next request follows the rest of this body. The pipe would pause it again when it ends by itself.
+  // Discard the rest of this body, because the next request follows it. Unpipe first, or the pipe would pause the
+  // request again when it is removed automatically.
   outgoing.once('close', () => request.unpipe(outgoing).resume());
   if (forwarding.hasBody) sendHeaders(outgoing);
   const addTrailers = (): void => outgoing.addTrailers(requestTrailers(request.rawTrailers, watcher.secretHeaders));
@@ -138,9 +149,9 @@ export function forwardExactly(forwarding: Forwarding): void {
 }
 
 function headersOf({ request, head, sent, uplink }: Forwarding): string[] {
-  // HTTP/1.0 needs no Host.
+  // An HTTP/1.0 request may lack the Host header.
   const headers = request.headers.host === undefined ? ['Host', hostOf(uplink.to)] : [];
-  // After a Content-Length, Node would recode the file name.
+  // Put Content-Disposition first, because after a Content-Length, Node would re-encode its file name.
   for (const pair of pairsOf(sent.headers))
     headers[/^content-disposition$/i.test(pair[0]) ? 'unshift' : 'push'](...pair);
   return head === undefined ? headers : [...headers, 'Connection', 'Upgrade', 'Upgrade', request.headers.upgrade ?? ''];
@@ -164,12 +175,13 @@ function passResponse({ response, reply, watcher }: Forwarding, answer: Incoming
   answer.once('end', () => (isWritable(answer.rawTrailers) ? reply.end(answer.rawTrailers) : breakOff(response)));
 }
 
+/** Connects the caller's socket to the program's after a successful upgrade, such as to a WebSocket. */
 function tunnel(forwarding: Forwarding, answer: IncomingMessage, program: Socket, early: Buffer): void {
   const { request, head, sent, reply, watcher } = forwarding;
   const { socket } = request;
   reply.isStream = true;
   forwarding.abort = () => program.destroySoon();
-  // The pipe passes it on, after the caller's last bytes.
+  // The pipe passes on the end of the input itself, after the caller's last bytes.
   forwarding.passEnd = undefined;
   watcher.onStatus(101);
   reply.inform(101, answer.rawHeaders, answer.statusMessage);

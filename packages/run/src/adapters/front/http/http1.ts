@@ -1,4 +1,8 @@
-/** A request of HTTP/1. */
+/**
+ * Represents an HTTP/1 request and its response for the token-checking proxy. `exchange.ts` documents the methods,
+ * which are the same for HTTP/2. `http1-forward.ts` sends the request to the program, and `http1-reply.ts` writes the
+ * response to the caller.
+ */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Replaced } from '../../../places/replace.ts';
@@ -8,6 +12,7 @@ import { type Forwarding, forwardExactly, PlainForward } from './http1-forward.t
 import { breakOff, Reply } from './http1-reply.ts';
 import type { Uplink } from './uplink.ts';
 
+/** One HTTP/1 request from a caller, and its response. */
 export class Http1Exchange implements Exchange, Answering {
   readonly method: string;
   readonly url: string;
@@ -17,7 +22,7 @@ export class Http1Exchange implements Exchange, Answering {
   readonly isUpgrade: boolean;
   readonly response: ServerResponse;
   readonly #head: Buffer | undefined;
-  /** `Http1Client` can carry it. */
+  /** The request is simple enough for the faster `Http1Client`. */
   readonly #isPlain: boolean;
   #forwarding: Forwarding | undefined;
 
@@ -45,7 +50,7 @@ export class Http1Exchange implements Exchange, Answering {
   }
 
   get isBeforeHead(): boolean {
-    // A pipelined response has no socket yet, and the head of a tunnel bypasses the response.
+    // A pipelined response has no socket yet, and the headers of a tunnel are written directly to the socket.
     return this.response.socket !== null && !this.response.headersSent && !this.isStream;
   }
 
@@ -53,6 +58,7 @@ export class Http1Exchange implements Exchange, Answering {
     this.response.writeContinue();
   }
 
+  /** Sends the rewritten request `sent` to the program, and streams the response back. Throws if it is malformed. */
   forward(sent: Replaced, uplink: Uplink, watcher: Watcher): void {
     const { response } = this;
     const reply = new Reply(response, sent.echo);
@@ -77,13 +83,14 @@ export class Http1Exchange implements Exchange, Answering {
     this.response.writeHead(200, { 'Content-Length': 0 }).end();
   }
 
+  /** Responds with an error status and a JSON body. If the response has already begun, breaks it off instead. */
   fail(status: Failure, headers: Readonly<Record<string, string>> = {}): void {
     const { response } = this;
     if (response.headersSent) {
       breakOff(response);
       return;
     }
-    // Otherwise anyone could keep the proxy reading an endless body.
+    // Close the connection afterward. Otherwise anyone could keep the proxy reading an endless body.
     if (this.body !== undefined && this.#forwarding === undefined) this.makeLast();
     const body = `{"error":"${FAILURES[status]}"}`;
     response.statusMessage = '';

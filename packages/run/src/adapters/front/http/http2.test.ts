@@ -191,7 +191,7 @@ it.each(ENDINGS)('tells the caller whether a response is whole after %s', async 
   await untilIdle();
 });
 
-it.each(BREAKS)('keeps no call whose caller leaves by %s', async (_, end) => {
+it.each(BREAKS)('releases a call whose caller disconnects by %s', async (_, end) => {
   const { dial, begin, next, proxied, serve, untilIdle } = await start(BODY_FIELD);
   const requests = [{}, { ':method': 'HEAD' }, GRPC];
   for (const headers of requests) {

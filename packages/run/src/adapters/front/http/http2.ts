@@ -1,4 +1,8 @@
-/** A request of HTTP/2, such as a call of gRPC. The caller's connection stays open through a restart of the program. */
+/**
+ * Represents an HTTP/2 request, such as a gRPC call, and its response for the token-checking proxy. It forwards the
+ * request on a separate stream to the program, so the caller's connection stays open while the program restarts.
+ * `exchange.ts` documents the methods, which are the same for HTTP/1.
+ */
 
 import {
   type ClientHttp2Stream,
@@ -23,12 +27,13 @@ const {
   NGHTTP2_REFUSED_STREAM: REFUSED_STREAM,
   NGHTTP2_CANCEL: CANCEL,
 } = constants;
-/** Nothing marks a stream of gRPC, so a call counts as one once it has been sending or answering for this long. */
+/** Nothing marks a gRPC call as streaming, so it counts as a stream once it has been sending or receiving this long. */
 const STREAM_MS = 5_000;
 const SENT_CHECK_MS = 50;
 
 const ignore = (): void => undefined;
 
+/** One HTTP/2 stream from a caller, and its counterpart to the program. */
 export class Http2Exchange implements Exchange {
   readonly method: string;
   readonly url: string;
@@ -41,7 +46,7 @@ export class Http2Exchange implements Exchange {
   readonly #isGrpc: boolean;
   readonly #wantsTrailers: boolean;
   readonly #arrivedAtMs = performance.now();
-  /** `undefined` once its events no longer matter. */
+  /** The stream to the program. `undefined` before the request is forwarded, and once its events no longer matter. */
   #program: ClientHttp2Stream | undefined;
   #filter: BodyFilter | undefined;
   #requestTrailers: readonly string[] = [];
@@ -80,6 +85,7 @@ export class Http2Exchange implements Exchange {
     if (this.#isOpen()) this.#caller.additionalHeaders({ ':status': 100 });
   }
 
+  /** Sends the rewritten request `sent` to the program, and streams the response back. May throw if it is malformed. */
   forward(sent: Replaced, uplink: Uplink, watcher: Watcher): void {
     const waitForTrailers = this.body !== undefined && !this.#isGrpc;
     const program = uplink.openStream(this.#headersOf(sent, uplink), {
@@ -109,6 +115,10 @@ export class Http2Exchange implements Exchange {
     this.#onEnd();
   }
 
+  /**
+   * Aborts the request to the program, and responds with an error: as a gRPC status for a gRPC call, and otherwise with
+   * a JSON body. A response other than gRPC that has already begun is reset.
+   */
   fail(status: Failure, headers: Readonly<Record<string, string>> = {}): void {
     const caller = this.#caller;
     this.abort();
@@ -135,9 +145,9 @@ export class Http2Exchange implements Exchange {
     this.#program = undefined;
     if (program === undefined) return;
     this.#caller.resume();
-    // A program that has answered early may still be reading.
+    // A program that has responded early may still be reading the request.
     if (program.readableEnded && program.writableEnded) return;
-    // `close` ends the body first, and the program would take a part of an upload for the whole.
+    // `close` finishes the body first, so the program would mistake a partial upload for a whole one.
     if (program.writableEnded) program.resume().close(CANCEL);
     else program.destroy(new Error('the caller has gone'));
   }
@@ -155,6 +165,7 @@ export class Http2Exchange implements Exchange {
     });
   }
 
+  /** Returns the headers for the program. A gRPC timeout is shortened by the time for which the request was held. */
   #headersOf({ url, headers }: Replaced, { to }: Uplink): string[] | OutgoingHttpHeaders {
     const all = this.#wantsTrailers ? [...headers, 'te', 'trailers'] : [...headers];
     const heldMs = performance.now() - this.#arrivedAtMs;
@@ -164,10 +175,14 @@ export class Http2Exchange implements Exchange {
     if (losesTls) for (const [, at] of headerValues(all, ':scheme')) all[at] = 'http';
     if (heldMs >= 1)
       for (const [timeout, at] of headerValues(all, 'grpc-timeout')) all[at] = shortenTimeout(timeout, heldMs);
-    // To a list, Node would add the program's address as the authority, which overrides `Host`.
+    // If the headers were a list, Node would add the program's address as the authority, which overrides `Host`.
     return all.includes(':authority') ? all : fieldsOf(pairsOf(all));
   }
 
+  /**
+   * Passes the program's response to the caller, and reports its status or failure to `watcher`. `echo` puts the
+   * caller's token back wherever the response repeats the program's.
+   */
   #receive(program: ClientHttp2Stream, echo: TokenEcho | undefined, watcher: Watcher): void {
     const caller = this.#caller;
     // The response to HEAD is never writable.
@@ -176,11 +191,11 @@ export class Http2Exchange implements Exchange {
     const restore = (raw: string[] = []): string[] =>
       endToEnd(echo === undefined ? raw : raw.map((text) => echo.restore(text)));
     let cause: string | undefined = 'ECONNRESET';
-    // gRPC answers 200 at first. Its verdict is a message, or the status in the trailers.
-    let isJudged = false;
-    const judge = (status: number): void => {
-      if (!isJudged) watcher.onStatus(status);
-      isJudged = true;
+    // gRPC always begins with status 200. The real result is the first message, or the status in the trailers.
+    let isStatusReported = false;
+    const reportStatus = (status: number): void => {
+      if (!isStatusReported) watcher.onStatus(status);
+      isStatusReported = true;
     };
     program.on(
       'headers',
@@ -190,10 +205,10 @@ export class Http2Exchange implements Exchange {
       'response',
       ({ ':status': http = 502, 'grpc-status': grpc, 'content-type': type }, flags, raw?: string[]) => {
         if (!isWanted() || watcher.repeatsAfter(http)) return this.abort();
-        // Node cannot send these.
+        // Node cannot send such a status.
         if (http < 200 || http > 599) return watcher.onFailure('HPE_INVALID_STATUS');
-        if (grpc !== undefined) judge(httpStatusOf(grpc));
-        else if (!this.#isGrpc || http !== 200) judge(http);
+        if (grpc !== undefined) reportStatus(httpStatusOf(grpc));
+        else if (!this.#isGrpc || http !== 200) reportStatus(http);
         this.#isEventStream = type?.startsWith('text/event-stream') === true;
         this.#respond(
           restore(raw),
@@ -204,10 +219,10 @@ export class Http2Exchange implements Exchange {
     );
     const write = (chunk: Buffer): boolean => {
       if (!isWanted()) return true;
-      judge(200);
-      const free = this.#filter === undefined ? chunk : this.#filter.push(chunk);
-      if (free === undefined) this.fail(502);
-      return free === undefined || caller.write(free);
+      reportStatus(200);
+      const filtered = this.#filter === undefined ? chunk : this.#filter.push(chunk);
+      if (filtered === undefined) this.fail(502);
+      return filtered === undefined || caller.write(filtered);
     };
     new Http2Body(program, false).passTo(
       caller,
@@ -216,7 +231,7 @@ export class Http2Exchange implements Exchange {
     );
     program.on('trailers', (trailers, _flags, raw?: string[]) => {
       if (!isWanted()) return;
-      judge(httpStatusOf(trailers['grpc-status']));
+      reportStatus(httpStatusOf(trailers['grpc-status']));
       this.#trailers = fieldsOf(pairsOf(restore(raw)));
     });
     program.on('error', (error: NodeJS.ErrnoException) => {
@@ -226,7 +241,7 @@ export class Http2Exchange implements Exchange {
       if (this.#program !== program) return;
       caller.resume();
       if (!isWanted()) this.#stopUpload();
-      // The program has not seen the request, so the caller's library sends it again.
+      // The program has not seen the request. Pass on the refusal, so that the caller's library sends it again.
       else if (program.rstCode === REFUSED_STREAM && !caller.headersSent) caller.close(REFUSED_STREAM);
       else {
         this.abort();
@@ -235,7 +250,10 @@ export class Http2Exchange implements Exchange {
     });
   }
 
-  /** Nobody reads the rest. A reset would overtake the response, and no event tells when that has left. */
+  /**
+   * Stops an upload that nobody reads any more, once the response has been sent. It polls for that moment, because an
+   * earlier reset would overtake the response, and Node has no event for it.
+   */
   #stopUpload(): void {
     if (this.#upload.isWhole || !this.#isOpen()) return;
     if (this.#caller.state.localClose === 1) this.#caller.resume().close();
@@ -257,6 +275,7 @@ export class Http2Exchange implements Exchange {
   }
 }
 
+/** Converts header pairs to Node's object form, with an array for a repeated name. */
 function fieldsOf(pairs: readonly [string, string][]): OutgoingHttpHeaders {
   const fields = Object.create(null) as Record<string, string | string[]>;
   for (const [name, value] of pairs) fields[name] = fields[name] === undefined ? value : [fields[name], value].flat();

@@ -1,4 +1,7 @@
-/** The listening side of the proxy, for both versions of HTTP, with or without TLS. */
+/**
+ * Creates the server on which the token-checking proxy of `--listen` receives requests. It serves HTTP/1 and HTTP/2 on
+ * the same port, with or without TLS, and passes each request to its handler as an `Exchange`.
+ */
 import { readFileSync } from 'node:fs';
 import { createServer, type IncomingMessage, type Server, type ServerOptions, ServerResponse } from 'node:http';
 import { performServerHandshake } from 'node:http2';
@@ -15,11 +18,11 @@ import { HEADER_BYTES, SESSION_WINDOW_BYTES, sessionOptions } from './uplink.ts'
 
 export interface Handler {
   handle(exchange: Exchange): void;
-  /** Whether the program has answered only HTTP/2 at this port. */
+  /** Returns whether the program has responded only to HTTP/2 at this port. */
   needsHttp2(): boolean;
   /** Called when a caller has sent something that is not HTTP. Node has answered 400, and closed the socket. */
   onUnparsed?(caller: Socket): void;
-  /** Gets each new connection first, and calls `serve` with the socket from which its requests can be read. */
+  /** Receives each new connection first, and calls `serve` with the socket from which its requests can be read. */
   readonly intercept?: ((caller: Socket, serve: (socket: Socket) => void) => void) | undefined;
 }
 
@@ -38,11 +41,11 @@ const options: ServerOptions = {
   keepAliveTimeout: IDLE_MS,
   keepAlive: true,
   keepAliveInitialDelay: 60_000,
-  // Requests inside such a tunnel would pass unchecked, so the caller stays on HTTP/1.1.
+  // Ignore an upgrade to h2c, because requests inside that tunnel would pass unchecked. The caller stays on HTTP/1.1.
   shouldUpgradeCallback: ({ headers }) => !/\bh2c\b/i.test(headers.upgrade ?? ''),
 };
 
-/** Throws `run_tls_unusable`. */
+/** Returns a server that is not listening yet. Throws `run_tls_unusable` if the certificate or key cannot be loaded. */
 export function createProxyServer(tls: ProxyPlan['tls'], handler: Handler): Server {
   const server = tls === undefined ? createServer(options) : createRenewingServer(tls, handler);
   // Otherwise Node drops the running requests of a caller that closes its sending side.
@@ -56,7 +59,7 @@ export function createProxyServer(tls: ProxyPlan['tls'], handler: Handler): Serv
   const event = tls === undefined ? 'connection' : 'secureConnection';
   const [serveHttp1] = server.listeners(event) as ((socket: Socket) => void)[];
   const serve = (socket: Socket): void =>
-    tellVersion(socket, (isHttp2) => {
+    detectHttpVersion(socket, (isHttp2) => {
       if (isHttp2) return serveHttp2(socket, handler);
       // A listener for `clientError` would replace Node's own response.
       socket.on('error', ({ code }: NodeJS.ErrnoException) => code?.startsWith('HPE_') && handler.onUnparsed?.(socket));
@@ -90,15 +93,21 @@ export function createProxyServer(tls: ProxyPlan['tls'], handler: Handler): Serv
   return server;
 }
 
-/** Looks at the first bytes, and leaves them to be read again. */
-function tellVersion(socket: Socket, serve: (isHttp2: boolean) => void): void {
-  let begun = Buffer.alloc(0);
+/** Detects the HTTP version from the first bytes, leaves them to be read again, and calls `serve`. */
+function detectHttpVersion(socket: Socket, serve: (isHttp2: boolean) => void): void {
+  let firstBytes = Buffer.alloc(0);
   const giveUp = (): void => void socket.destroy();
   const onData = (chunk: Buffer): void => {
-    begun = Buffer.concat([begun, chunk]);
-    const text = begun.toString('latin1', 0, PREFACE.length);
+    firstBytes = Buffer.concat([firstBytes, chunk]);
+    const text = firstBytes.toString('latin1', 0, PREFACE.length);
     if (text !== PREFACE && PREFACE.startsWith(text)) return;
-    socket.setTimeout(0, giveUp).off('error', giveUp).off('end', giveUp).off('data', onData).pause().unshift(begun);
+    socket
+      .setTimeout(0, giveUp)
+      .off('error', giveUp)
+      .off('end', giveUp)
+      .off('data', onData)
+      .pause()
+      .unshift(firstBytes);
     serve(text === PREFACE);
   };
   socket.setTimeout(HEAD_MS, giveUp).on('error', giveUp).on('end', giveUp).on('data', onData).resume();
@@ -120,6 +129,7 @@ function serveHttp2(socket: Socket, handler: Handler): void {
   );
 }
 
+/** Returns a TLS server that checks its certificate and key files every second, and reloads them when they change. */
 function createRenewingServer(paths: NonNullable<ProxyPlan['tls']>, handler: Handler): Server {
   const read = (): { cert: string; key: string } => {
     const cert = readFileSync(paths.cert, 'utf8');
@@ -132,7 +142,8 @@ function createRenewingServer(paths: NonNullable<ProxyPlan['tls']>, handler: Han
     const server = createTlsServer({
       ...options,
       ...loaded,
-      // Nothing translates between the versions, so a caller that knows both gets the one that the program has answered.
+      // The proxy does not translate between HTTP versions, so a caller that supports both gets the one to which the
+      // program has responded.
       ALPNCallback: ({ protocols }) =>
         (handler.needsHttp2() ? ['h2', 'http/1.1'] : ['http/1.1', 'http/1.0', 'h2']).find((one) =>
           protocols.includes(one),
@@ -143,7 +154,7 @@ function createRenewingServer(paths: NonNullable<ProxyPlan['tls']>, handler: Han
       if (next.cert !== loaded.cert || next.key !== loaded.key) server.setSecureContext(next);
       loaded = next;
     };
-    // The previous certificate stays while the files are incomplete or do not match.
+    // The previous certificate stays in use while the files are incomplete or do not match.
     const timer = setInterval(() => attempt(renew), CERTIFICATE_CHECK_MS).unref();
     return server.once('close', () => clearInterval(timer));
   } catch (error) {
