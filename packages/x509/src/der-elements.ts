@@ -104,7 +104,9 @@ export function readElements<const Tags extends readonly number[]>(
   const elements = expected.map((tag): Element => {
     const start = at;
     const first = bytes[at + 1];
-    if (bytes[at] !== tag || first === undefined || first === 0x80 || first > 0x82) throw refuse('not_der');
+    if (bytes[at] !== tag || first === undefined) throw refuse('not_der');
+    const isIndefiniteOrTooLong = first === 0x80 || first > 0x82;
+    if (isIndefiniteOrTooLong) throw refuse('not_der');
     const lengthBytes = first < 0x80 ? 0 : first - 0x80;
     let length = first < 0x80 ? first : 0;
     for (let index = 0; index < lengthBytes; index += 1) length = length * 256 + (bytes[at + 2 + index] ?? 0);

@@ -174,9 +174,9 @@ export function runJobs(
     hub.wakeups.check();
     // Pause in any case, because heartbeats can wake this job continuously.
     await clock.sleep(REVOCATIONS_PAUSE_MS, stopping.signal);
-    return sync.isQuiet || (hub.replicas.others().length === 0 && hub.revocations.list.isCrlCurrent)
-      ? limits.storePollMs
-      : limits.rotationStepMs;
+    if (sync.isQuiet) return limits.storePollMs;
+    const isAloneAndCurrent = hub.replicas.others().length === 0 && hub.revocations.list.isCrlCurrent;
+    return isAloneAndCurrent ? limits.storePollMs : limits.rotationStepMs;
   });
   function nudge(): void {
     revocations.wake();

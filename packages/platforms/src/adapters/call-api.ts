@@ -191,7 +191,8 @@ async function send<Answer, Failure>(api: Api<Failure>, request: ApiRequest, cal
 /** Fetches `route.url`, follows one redirect if the API allows that, and records the new URL in `route`. */
 async function fetchRouted(api: Api<never>, route: Call['route'], init: OutboundInit): Promise<Response> {
   const response = await outboundFetch(route.url, init);
-  if (!api.followsRedirect || (response.status !== 307 && response.status !== 308)) return response;
+  const isRedirect = response.status === 307 || response.status === 308;
+  if (!api.followsRedirect || !isRedirect) return response;
   // While a cluster elects its leader, its servers may point at each other.
   if (route.isRedirected) throw new PlatformError('unreachable', `${api.name} redirected the request twice`);
   const next = evaluateRedirect(route.url, response.headers.get('location'));

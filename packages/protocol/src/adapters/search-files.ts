@@ -79,7 +79,8 @@ export function* reachFiles(
     for (const listed of listFiles(root, (path) => path !== top && (queued.has(path) || isSkipped(path, false)))) {
       const target = listed.kind === 'link' ? followLink(listed.rawPath) : undefined;
       const isFollowed = target !== undefined && !isSkipped(target.path, true);
-      if (isFollowed && target.kind === 'directory' && !isQueued(target.path) && !isWithin(listed.path, target.path)) {
+      const leadsToNewDirectory = isFollowed && target.kind === 'directory' && !isQueued(target.path);
+      if (leadsToNewDirectory && !isWithin(listed.path, target.path)) {
         queue.push(target.rawPath);
         queued.add(target.path);
       }

@@ -369,7 +369,8 @@ function problemsOfSecondary(
   item: ItemOf<typeof itemTable>,
 ): readonly { readonly name: 'secondary' | 'secondaryEmpty'; readonly problem: string }[] {
   const { secondary, secondaryEmpty, inPlace, path } = item;
-  if (secondaryEmpty && (secondary === undefined || secondary.kind === 'list'))
+  const isFileOrVariable = secondary !== undefined && secondary.kind !== 'list';
+  if (secondaryEmpty && !isFileOrVariable)
     return [{ name: 'secondaryEmpty', problem: 'requires a secondary that is a file or a variable' }];
   if (secondary === undefined) return [];
   if (!inPlace) return [{ name: 'secondary', problem: 'requires in_place' }];

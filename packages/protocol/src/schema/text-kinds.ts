@@ -39,6 +39,7 @@ function text(kind: TextKind, options: { minLength?: number; maxLength: number; 
   return Type.String({ ...options, kind });
 }
 
+/** A host id: letters, digits, `.`, `_` and `-`, with a letter or digit at each end. */
 export const hostId = (): TString =>
   text('host-id', {
     maxLength: limits.hostIdCharacters,
@@ -53,7 +54,9 @@ export const name = (): TString =>
 /** The subject of a rotation: the name of a secret, or the auth method that the rotation disables. */
 export const rotated = (): TString =>
   text('name', { maxLength: limits.secretNameCharacters, pattern: `^(?:${disablings.join('|')}|[a-z0-9-]{1,64})$` });
+/** The identity of a service, as `/service/NAME`. */
 export const serviceIdentity = (): TString => text('name', { maxLength: 64, pattern: SERVICE_IDENTITY.source });
+/** The name of a systemd unit, such as `nginx.service`. */
 export const unitName = (): TString => text('name', { maxLength: 255, pattern: '^\\w[\\w:.@\\\\-]*$' });
 /** A systemd unit, or a Compose service as `compose:PROJECT/SERVICE`. */
 export const programName = (): TString => text('name', { maxLength: 255, pattern: '^\\w[\\w:.@/\\\\-]*$' });
@@ -68,7 +71,9 @@ export const kemBytes = (): TString => text('public-key', { maxLength: 1_622, pa
 /** The hub’s own encrypted record of a challenge, base64url. */
 export const challengeId = (): TString =>
   text('ciphertext', { maxLength: Math.ceil((limits.challengeIdMaxBytes * 4) / 3), pattern: BASE64URL });
+/** Encrypted bytes, base64url. */
 export const ciphertext = (): TString => text('ciphertext', { maxLength: limits.envelopeMaxBytes, pattern: BASE64URL });
+/** A digital signature, base64url. */
 export const signature = (): TString => text('signature', { maxLength: 128, pattern: BASE64URL });
 /** SHA-256, base64url. */
 export const digest = (): TString => text('digest', { maxLength: 43, pattern: BASE64URL });
@@ -96,6 +101,7 @@ export const participant = (): TString => text('word', { maxLength: 193, pattern
 export const digits = (): TString => text('word', { maxLength: 15, pattern: '^[0-9]{1,15}$' });
 /** Human-readable text. */
 export const sentence = (maxLength = 1_000): TString => text('sentence', { maxLength });
+/** An address, URL, DNS name or similar identifier. Only its length is checked. */
 export const networkAddress = (): TString => text('network-address', { maxLength: 300 });
 /** A secret that an operator submits. Never returned. */
 export const secretIn = (maxLength: number): TString => text('secret-in', { maxLength });

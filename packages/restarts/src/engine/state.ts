@@ -166,7 +166,8 @@ export function isStoppedByEngine<Versions>(state: RestartState<Versions>): bool
  * attempt was a retry. Returns any other state unchanged.
  */
 export function cancel<Versions>(state: RestartState<Versions>): RestartState<Versions> {
-  if ((state.name !== 'holding' && state.name !== 'writing') || state.program !== 'serving') return state;
+  if (state.name !== 'holding' && state.name !== 'writing') return state;
+  if (state.program !== 'serving') return state;
   const { baseline, failure } = state.attempt;
   return failure === undefined ? IDLE : { name: 'failed', baseline, failure };
 }

@@ -120,12 +120,14 @@ function isRestartDue(memory: UnitMemory, { facts, files, hasTurn, lacksFront, p
   const { run } = memory;
   const failure = failureOf(memory.state);
   // An obstacle must not keep a unit down after a failed restart.
-  if (facts.obstacle !== undefined && (failure?.program !== 'down' || hasProcess(facts))) return false;
+  const isDownAfterFailure = failure?.program === 'down' && !hasProcess(facts);
+  if (facts.obstacle !== undefined && !isDownAfterFailure) return false;
   const due = files.filter((file) => failure !== undefined || isBehind(memory, file) || isTrialDue(memory));
   const isUrgent = due.some((file) => isOverdue(memory, file));
   if (due.length === 0 || !(hasTurn || isUrgent)) return false;
   // No retry can give the program a version that is not in its file.
-  if (failure !== undefined && hasProcess(facts) && !isUrgent && files.some(({ isLost }) => isLost)) return false;
+  const isOptionalRetry = failure !== undefined && hasProcess(facts) && !isUrgent;
+  if (isOptionalRetry && files.some(({ isLost }) => isLost)) return false;
   // In a cutover, other hosts are already restarting, so the unit cannot wait to see whether an earlier start stays up.
   const isInCutover = due.some((file) => file.isInCutover === true);
   const mayInterruptStart = facts.state === 'starting' && (isUrgent || isInCutover || failure !== undefined);

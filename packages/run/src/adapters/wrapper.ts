@@ -402,8 +402,9 @@ export class Wrapper {
     const pid = this.#program.pidOf(run);
     // In a pod with a terminal, these signals still come from the container runtime, and reach only the wrapper.
     const mayBeShared = this.#podStop === undefined && FROM_TERMINAL.includes(signal);
-    if (pid !== undefined && !reached?.has(pid) && !(mayBeShared && isInForeground(pid)))
-      this.#program.signal(run, signal);
+    if (pid === undefined) return;
+    const isAlreadySignaled = reached?.has(pid) || (mayBeShared && isInForeground(pid));
+    if (!isAlreadySignaled) this.#program.signal(run, signal);
   }
 
   #limitOf(run: number, usualMs?: number): () => number {

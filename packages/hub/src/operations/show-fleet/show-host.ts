@@ -63,7 +63,9 @@ export async function listHosts(
     }
   };
   await inSlices(hub.clock, untilFull(), (entry) => {
-    if (entry.id <= after || (fresh !== undefined && fresh !== isOnline(entry))) return;
+    if (entry.id <= after) return;
+    const failsFreshFilter = fresh !== undefined && fresh !== isOnline(entry);
+    if (failsFreshFilter) return;
     if (pools?.includes(entry.pool ?? '') === false) return;
     next = hosts[limits.hostsPerPage - 1]?.id;
     if (next === undefined) hosts.push(toRow(hub, entry));

@@ -75,7 +75,8 @@ export async function countHosts(
       census.add(item);
     const report = hub.reports.of(entry.id, entry.incarnation);
     const isReachable = entry.reachableAt !== null;
-    if (isCheckedElsewhere || (report.listener === null && !isReachable)) return;
+    const hasNoListener = report.listener === null && !isReachable;
+    if (isCheckedElsewhere || hasNoListener) return;
     const wanted = assignmentOf(entry, secret)?.wanted;
     census.add(listenerItem(host, wanted === undefined ? null : probeOf(hub, report, wanted, isReachable)));
     listeners.push(entry.id);

@@ -167,7 +167,9 @@ export async function withdrawToken(hub: IssuingHub, tx: Tx, secret: string, hos
   const assignments = await listAssignments(tx, hub.vault, secret, hosts);
   const issuedAt = hub.clock.now();
   const revisions = [...assignments].flatMap(([host, before]) => {
-    if (members.has(host) || (typeof before === 'object' && isDrop(before))) return [];
+    if (members.has(host)) return [];
+    const isAlreadyWithdrawn = typeof before === 'object' && isDrop(before);
+    if (isAlreadyWithdrawn) return [];
     const skips = lostRevisions(hub, before);
     return [{ host, secret, epoch: hub.epoch, accept: [], send: NOTHING, issuedAt, before, skips }];
   });

@@ -153,7 +153,8 @@ function addRows(rows: Rows, proofs: Proofs, { host, assignments = [], at }: Sto
   if (host.incarnation !== incarnation || host.status !== 'active') return;
   const proven = provenAssignments(proofs, assignments);
   const rises = version !== null && (host.proven_version === null || version > host.proven_version);
-  if (rises || (version !== null && host.former_incarnation_until !== null)) {
+  const isFirstProofSinceRejoin = version !== null && host.former_incarnation_until !== null;
+  if (rises || isFirstProofSinceRejoin) {
     // The first proof from the new incarnation invalidates the former incarnation.
     rows.hosts.push({ ...host, former_incarnation_until: null, proven_version: rises ? version : host.proven_version });
   }

@@ -221,7 +221,8 @@ export async function createEvidenceRecorder(
     for (const [key, evidence] of await write(tx, [...inMemory.keys()].filter(isOwn))) stored.set(key, evidence);
   };
   replicas.onLoss(restartPeriods);
-  if (!replicas.isFirst && (isCopy || replicas.hasReplaced)) await transact(db, restartPeriods);
+  const mayHaveLostUses = isCopy || replicas.hasReplaced;
+  if (!replicas.isFirst && mayHaveLostUses) await transact(db, restartPeriods);
 
   return {
     watch(secret, version) {

@@ -47,7 +47,8 @@ export async function recordReport(hub: Using<'evidence'>, heartbeat: ReceivedHe
   const ahead = keepReturned(findAhead(sender, body), last);
   // Fast path: most hosts have nothing to report.
   const hadNothing = (hub.reports.last(id)?.report ?? emptyReport) === emptyReport;
-  if (hadNothing && isEmpty(body) && !body.seesUnits && ahead === undefined && !hub.reports.isDamaged(id)) return;
+  const isStillEmpty = hadNothing && isEmpty(body) && !body.seesUnits && ahead === undefined;
+  if (isStillEmpty && !hub.reports.isDamaged(id)) return;
   const services = followServices(hub, entry, last.services, heartbeat);
   // The time of the previous heartbeat is unknown if another replica (the host's witness) received it, or if this
   // replica has not seen the host yet, as after a crash. Not every heartbeat's time is stored, so use the current time
@@ -123,7 +124,8 @@ function followAccepted(hub: Using<'evidence'>, entry: HostTrust, { held }: Hear
   return entry.assignments.flatMap((assignment) => {
     const { secret, wanted } = assignment;
     const files = filterBySecret(report.tokenFiles, secret);
-    if (secret === MASTER || (report.listener === null && files.length === 0)) return [];
+    const hasListenerOrFiles = report.listener !== null || files.length > 0;
+    if (secret === MASTER || !hasListenerOrFiles) return [];
     const recorded = versionsOnHost(hub, entry, assignment);
     if (wanted === undefined) return [{ secret, versions: recorded }];
     // The hub cannot tell which earlier versions a reverted host has, so it assumes the newest withdrawn one.

@@ -122,8 +122,9 @@ function warnOfSecondLogin(
   { evidence, oldPasswords }: IssuerRecord,
   newest: Rotation | undefined,
 ): string[] {
-  if (newest === undefined || isRunning(newest) || evidence?.rotation !== newest.id || evidence.phase !== newest.phase)
-    return [];
+  if (newest === undefined || isRunning(newest)) return [];
+  // Ignore evidence from another rotation or phase.
+  if (evidence?.rotation !== newest.id || evidence.phase !== newest.phase) return [];
   // The hub finishes a temporary move (`detour`) by itself.
   if (oldPasswords?.detour !== undefined) return [];
   const { original } = evidence;

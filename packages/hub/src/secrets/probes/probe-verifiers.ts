@@ -137,7 +137,8 @@ async function probeOne(
  * this record, a restart would lose the time of the first refusal.
  */
 async function recordRefusal(hub: Basics, rotation: Rotation, verifier: string, found: Probe): Promise<void> {
-  if ((rotation.phase !== 'disable' && rotation.phase !== 'withdrawing') || !hasPassed(found, rotation)) return;
+  const expectsRefusal = rotation.phase === 'disable' || rotation.phase === 'withdrawing';
+  if (!expectsRefusal || !hasPassed(found, rotation)) return;
   await transact(hub.db, (tx) => recordRotation(hub, tx, rotation, hubActor, 'rotation.refusal_seen', { verifier }));
 }
 
@@ -228,7 +229,8 @@ async function readValues(hub: Basics, { secret, from, to }: Rotation): Promise<
   return new Map(
     versions.flatMap(({ version, value }) => {
       const text = value === undefined ? undefined : decodeUtf8(value.reveal());
-      return text === undefined || (version !== from && version !== to) ? [] : [[version, text]];
+      const isInRotation = version === from || version === to;
+      return text === undefined || !isInRotation ? [] : [[version, text]];
     }),
   );
 }

@@ -109,8 +109,9 @@ function findRecheck(
   if (managedFiles > (last.managedFiles ?? 0) || connectedUnits > (last.connectedUnits ?? Infinity)) return last.id + 1;
   for (const { secret, wanted } of assignments) {
     const rotation = hub.secrets.rotation(secret);
-    if (rotation === undefined || (!policyOf(hub, secret).unattended && managedFiles === 0)) continue;
-    if (!needsSearchNow(hub, host, rotation)) continue;
+    if (rotation === undefined) continue;
+    const rescansAutomatically = policyOf(hub, secret).unattended || managedFiles > 0;
+    if (!rescansAutomatically || !needsSearchNow(hub, host, rotation)) continue;
     const hasCopy = [...last.copies, ...(last.suspects ?? [])].some(
       (copy) => copy.secret === secret && copy.version === hub.secrets.retiring(secret),
     );

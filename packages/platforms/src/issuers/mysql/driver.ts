@@ -138,7 +138,8 @@ function createConnector(
         return act(connection);
       });
     const withoutTls = (): Promise<T> => attempt({ allowPublicKeyRetrieval: true });
-    if (tlsMode === 'DISABLED' || (tlsMode === 'PREFERRED' && url.socket !== undefined)) return withoutTls();
+    const skipsTlsOnSocket = tlsMode === 'PREFERRED' && url.socket !== undefined;
+    if (tlsMode === 'DISABLED' || skipsTlsOnSocket) return withoutTls();
     const verifyIdentity = tlsMode === 'VERIFY_IDENTITY';
     // For an IP address, the mysql2 driver would check the certificate against the name `localhost`.
     if (verifyIdentity && isIP(url.host) !== 0)

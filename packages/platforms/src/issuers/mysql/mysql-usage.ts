@@ -144,7 +144,8 @@ async function observeServer(
     Object.entries(cursor.counters ?? {}).filter(([key]) => ![name, refusalsName, logName].includes(key)),
   );
   cursor.counters = rest;
-  if (single !== undefined && (log === undefined || typeof reading === 'string'))
+  const lacksLogOrCounters = log === undefined || typeof reading === 'string';
+  if (single !== undefined && lacksLogOrCounters)
     return { ...snapshot, uses: [], open: [], gaps: [{ code: 'usage_unsupported' }] };
   const open = byUser(
     clients.map(({ user, address }) => ({ user, address })),

@@ -110,7 +110,8 @@ export function createPoolers(
   const probe: Poolers['probe'] = async (login, isNew) => {
     const address = formatServerAddress({ host: login.host, port: Number(login.port) });
     const known = found?.address === address && found.kind !== 'unknown' ? found : undefined;
-    if (login.host === '' || (known !== undefined && !isNew)) return;
+    const canReuseFinding = known !== undefined && !isNew;
+    if (login.host === '' || canReuseFinding) return;
     found = await inspectAddress(login, address).catch(
       (error: unknown): Finding | undefined =>
         known ?? (servers.includes(address) ? undefined : { address, kind: 'unknown', cause: describeError(error) }),

@@ -63,7 +63,8 @@ export function createPostgresIssuer(ports: PostgresPorts, { owner = '', logins 
       const { code, routine } = error as { code?: string; routine?: string };
       // A rejection by pg_hba.conf has the same code as NOLOGIN. It must throw instead of returning `false`, because
       // the password may still work from other addresses.
-      if (code === WRONG_PASSWORD || (code === NOT_AUTHORIZED && routine === 'InitializeSessionUserId')) return false;
+      const isLoginDisabled = code === NOT_AUTHORIZED && routine === 'InitializeSessionUserId';
+      if (code === WRONG_PASSWORD || isLoginDisabled) return false;
       throw error;
     });
 

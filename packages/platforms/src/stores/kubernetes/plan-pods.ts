@@ -119,7 +119,10 @@ function scheduleRestarts(
   const waits: Hold[] = [];
   let mayStartRestart = true;
   for (const { name, hold, dueMs, isUrgent } of evaluated) {
-    if (hold === undefined || (dueMs !== undefined && (!mayStartRestart || (isStopped && !isUrgent)))) continue;
+    if (hold === undefined) continue;
+    const isBlockedByFailure = isStopped && !isUrgent;
+    const mustPostponeRestart: boolean = dueMs !== undefined && (!mayStartRestart || isBlockedByFailure);
+    if (mustPostponeRestart) continue;
     if (dueMs !== undefined) restart.push({ name, changedAtMs: dueMs });
     waits.push(hold);
     if (hold.reason === 'rollout') mayStartRestart = false;

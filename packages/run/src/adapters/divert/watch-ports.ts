@@ -134,7 +134,8 @@ export class WatchedPort {
     // Installing the diversion again would not repair a broken path.
     const address = isDiverted && this.path.findFault(family) === undefined ? this.#findTestAddress(family) : undefined;
     arrivals.quietPolls = address === undefined ? 0 : arrivals.quietPolls + 1;
-    if (address === undefined || (arrivals.hasAny && arrivals.quietPolls % TEST_AFTER_POLLS !== 0)) return;
+    const isTestDue = !arrivals.hasAny || arrivals.quietPolls % TEST_AFTER_POLLS === 0;
+    if (address === undefined || !isTestDue) return;
     arrivals.test?.destroy();
     arrivals.test = new Socket().on('error', () => undefined).connect(this.port, address);
     arrivals.test.resume();

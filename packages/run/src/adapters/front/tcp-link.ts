@@ -134,7 +134,8 @@ export class TcpLink implements Link, LingeringLink {
    * regardless of its protocol. Any other connection is parked if possible, or else the program's input is closed.
    */
   leaveProcess(): void {
-    if (this.#isJoined && this.conversation.isSilent && this.#program?.writable && this.flow() === 'flowing') {
+    const isOpenAndUnused = this.#isJoined && this.conversation.isSilent && this.#program?.writable;
+    if (isOpenAndUnused && this.flow() === 'flowing') {
       this.#park();
       // Wake the link immediately, because the caller may be waiting for a greeting.
       this.#wake();

@@ -279,7 +279,9 @@ export class TokenFront implements Front {
   async #testProtocols(probed: readonly ProbedPort[]): Promise<void> {
     for (const [own, watch] of this.#watches) {
       const port = probed[this.#plan.ports.indexOf(own)];
-      if (port !== undefined && (port.status === 400 || watch.mismatch !== undefined)) await watch.test(port.to);
+      if (port === undefined) continue;
+      const isProtocolInDoubt = port.status === 400 || watch.mismatch !== undefined;
+      if (isProtocolInDoubt) await watch.test(port.to);
     }
   }
 

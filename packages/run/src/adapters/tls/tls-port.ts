@@ -166,8 +166,8 @@ export class TlsPort implements ServerTls {
     const id = JSON.stringify([to.text, offer]);
     const isOwnRefused = answer.kind === 'refused' && offer === this.#ownOffer;
     const reason = answer.kind === 'unsupported' ? answer.reason : isOwnRefused && 'refuses the TLS handshake';
-    if (reason && (this.#findings.size < MAX_FINDINGS || this.#findings.has(id)))
-      this.#findings.set(id, { to, offer, cause: describeFinding(offer, reason) });
+    const hasRoom = this.#findings.size < MAX_FINDINGS || this.#findings.has(id);
+    if (reason && hasRoom) this.#findings.set(id, { to, offer, cause: describeFinding(offer, reason) });
     else if (answer.kind !== 'silent') this.#findings.delete(id);
     return answer;
   }

@@ -49,7 +49,9 @@ export function askHttp1(question: Question): Promise<number | undefined> {
  */
 export async function askHttp2(question: Question): Promise<number | undefined> {
   const plain = await askOnNewSession(question, { ':method': parseReadyRequest(question.path).method });
-  if (plain === undefined || (plain.status < 400 && !plain.isGrpc)) return plain?.status;
+  if (plain === undefined) return undefined;
+  const isHttpSuccess = plain.status < 400 && !plain.isGrpc;
+  if (isHttpSuccess) return plain.status;
   const grpcCall = await askOnNewSession(question, GRPC_CALL, EMPTY_MESSAGE);
   return (grpcCall?.isGrpc === false ? plain : grpcCall)?.status;
 }
