@@ -112,7 +112,7 @@ listen: 0.0.0.0:7443
 #first_use:
 #  min_age: 24h
 
-# How a host with expired credentials obtains new ones: `automatic` (the default), or `operator`, which requires an operator to approve the recovery. Reloaded on SIGHUP. Variable: ROLLCALL_RECOVERY.
+# How a host with expired credentials obtains new ones: automatic (the default), or operator, which requires an operator to approve the recovery. Reloaded on SIGHUP. Variable: ROLLCALL_RECOVERY.
 #recovery: automatic
 
 # Log level; info by default. Reloaded on SIGHUP. Variable: ROLLCALL_LOG_LEVEL.

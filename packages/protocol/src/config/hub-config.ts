@@ -194,7 +194,7 @@ export const hubConfigTable = {
     kind: oneOf('automatic', 'operator'),
     isLive: true,
     about:
-      'How a host with expired credentials obtains new ones: `automatic` (the default), or `operator`, which requires an operator to approve the recovery.',
+      'How a host with expired credentials obtains new ones: automatic (the default), or operator, which requires an operator to approve the recovery.',
     example: 'automatic',
   },
   logLevel: {

@@ -147,7 +147,7 @@ export const runVerb: Verb = defineVerb<RunOptions & { readonly file?: readonly 
     },
     {
       flags: '--start-timeout <duration>',
-      description: `how long to wait for the program to respond or, if it has no port, to stay up (default: ${DEFAULTS.timeout}, or twice the duration of its first start if that is longer)`,
+      description: `how long to wait for the program to respond or, if it has no port, to stay up (default: ${DEFAULTS.timeout}, or twice its first start); the longer of the two applies`,
     },
     {
       flags: '--hold-timeout <duration>',
