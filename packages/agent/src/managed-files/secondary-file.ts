@@ -34,8 +34,10 @@ interface Ports {
 
 /**
  * Opens the primary, and the secondary file if one is configured, and resolves to the result of `use`. Rejects if the
- * primary cannot be opened. If only the secondary cannot be opened, `use` receives a `managed_file_secondary_unusable`
- * error in its place, so that a leaked token can still be removed from the primary.
+ * primary cannot be opened.
+ *
+ * If opening the secondary fails with a `RollcallError`, `use` receives a `managed_file_secondary_unusable` error in
+ * its place, so that a leaked token can still be removed from the primary. Any other error is rethrown.
  */
 export function withFiles<Result>(
   ports: Ports,

@@ -91,7 +91,11 @@ export function createServices(
   /** The latest pass, while `run` is running. Passes never overlap. */
   let latestPass: Promise<void> | undefined;
   let storedText: string | undefined;
-  /** Limits writes to about one per heartbeat. Set by a delivered heartbeat, by new assignments and by `flush`. */
+  /**
+   * Whether the next pass may write changed counts. This limits writes to about one per heartbeat. Set by a delivered
+   * heartbeat, by new assignments and by `flush`. Cleared by the next pass that writes the counts or finds them
+   * unchanged, so a later change waits until the flag is set again. A failed write leaves it set.
+   */
   let isWriteDue = true;
   let storeProblem: string | undefined;
 

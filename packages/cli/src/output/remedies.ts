@@ -77,6 +77,7 @@ function formatFindings(
   ];
   const isCopy = ({ code }: Problem): boolean => code === 'copy_found';
   const firstCopyIndex = groups.findIndex(isCopy);
+  // A `copy_found` blocker reports one copy, and `others` lists further copies that its host has found.
   const hasListOfCopies = copies.length > 0 || blockers.some(({ others }) => others !== undefined);
   if (firstCopyIndex < 0 || !hasListOfCopies) return formatProblems(groups, secret, view);
   const later = groups.slice(firstCopyIndex).filter((group) => !isCopy(group));
@@ -97,12 +98,16 @@ const codesWithOwnRemedy: ReadonlySet<string> = new Set(['service_vanished', 'st
 
 /** Returns the commands that accept a risk instead of removing it. They are not wrapped, so that they can be copied. */
 function formatAcceptCommands({ blockers = [], unverified = [] }: Findings, secret: string, view: View): string[] {
-  // A caller that was seen with the old version needs a check in each rotation, so accepting it is not suggested.
+  // An item with `address` or `until` is about a caller that was seen with the old version: `address` identifies the
+  // caller, and `until` says how long the hub waits for its next run. Such a caller needs a check in each rotation, so
+  // accepting it is not suggested.
   const acceptable = unverified.filter(
     ({ code, address, until }) => (address ?? until) === undefined && !codesWithOwnRemedy.has(code),
   );
   const accept = (code: string, ...scope: readonly string[]): string =>
     `    ${printable(formatCommand('rotation accept', secret, code, ...scope, '--reason', 'TEXT'))}`;
+  // `lastingScope` returns a value for `--for` that stays valid when the item's host is replaced, such as a pool or a
+  // service name. Unverified items without such a scope get a command without `--for`, and blockers get none.
   const forLaterHosts = [...Map.groupBy([...blockers, ...acceptable], ({ code }) => code)].flatMap(([code, same]) => {
     const scopes = [...new Set(same.flatMap((row) => lastingScope(row) ?? []))].slice(0, SCOPES_IN_COMMAND);
     return scopes.length === 0 ? [] : accept(code, '--for', ...scopes);

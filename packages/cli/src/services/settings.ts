@@ -80,8 +80,11 @@ export function readSettingFlags(options: Readonly<Record<string, unknown>>, ass
 }
 
 /**
- * Parses the text as the value of a setting. Returns the first interpretation that the setting accepts: plain text,
- * JSON, a YAML list, or words separated by spaces. Throws `usage` for an unknown key, or if no interpretation is valid.
+ * Converts the text to the value that a configuration file would contain for the setting. Returns the first
+ * interpretation that the setting accepts: plain text, JSON, a YAML list, or words separated by spaces. Throws `usage`
+ * for an unknown key, or if no interpretation is valid.
+ *
+ * The setting's own parser (`kind.parse`) only validates each interpretation. Its result is not returned.
  */
 export function parseSetting(key: string, text: string): unknown {
   const rows = Object.values(tokenFileList.items);

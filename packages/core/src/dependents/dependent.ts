@@ -85,7 +85,8 @@ export function dependentId({ kind, name, host, pool }: Pick<Dependent, 'kind' |
  */
 export function isNamedBy(dependent: Dependent, text: string): boolean {
   const { uri, pool, name, kind } = dependent;
-  // Retiring the services of a pool is routine, and must not also retire a store or issuer.
+  // Only services match as a group, because retiring the services of a pool is routine, and must not also retire a
+  // store or issuer. A store without a host still matches `pool:POOL/NAME`, which is its own id, but never `pool:POOL`.
   const groups = pool === null || kind !== 'service' ? [] : [`pool:${pool}`, `pool:${pool}/${name}`];
   return [dependentId(dependent), uri, ...groups].includes(text);
 }

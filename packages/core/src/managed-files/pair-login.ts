@@ -56,7 +56,13 @@ export function pairLogin({ files, variables, others }: Project, values: readonl
   });
   const passwordFiles = read.filter(({ text }) => values.some(({ secret }) => secret === text.trim()));
   const opened = passwordFiles.filter(({ seenAs }) => [...variables.values()].some((text) => text === seenAs));
+  // `uses` contains the service's copies of the password. For such a copy, `user` is the user name that was found with
+  // it, if any, and `userSetting` is the setting that contains that name. (`isUser` instead marks a copy of the user
+  // name alone.) The filter drops only a `POSTGRES_PASSWORD` that has no user.
   const uses = copiesIn(withContents(variables, opened), values).filter((one) => one.user ?? one.setting !== OF_SERVER);
+  // For each use, list where its user can be set: the user's setting, and the variables that this setting refers to.
+  // Only variables with `user` or `login` in their names count, because another one, such as `$APP_NAME`, may serve
+  // other purposes too. If a user is set only in such a variable, it has no location, and the result is empty.
   const userSources = uses.map(({ userSetting: name }) =>
     name === undefined ? [] : [name, ...listReferences(read, name).filter((one) => /user|login/i.test(one))],
   );

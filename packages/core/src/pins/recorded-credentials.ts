@@ -68,8 +68,11 @@ export function recordCredentials(record: RecordedCredentials, seen: Credentials
 }
 
 /**
- * Merges two records. The result has each host's newer key, the revoked tokens and denied auth methods of both records,
- * and the valid tokens of `record` only.
+ * Merges two records. The result has each host's newer key, the revoked tokens of both records, and the valid tokens of
+ * `record` only.
+ *
+ * If both records have a rule for the same scope and auth method, the rule of `other` wins, unless `record` denies the
+ * method. A denial in either record therefore always stays.
  */
 export function mergeCredentials(record: RecordedCredentials, other: RecordedCredentials): RecordedCredentials {
   const policies = new Map(record.policies);
@@ -124,6 +127,9 @@ export function restorePolicy(record: RecordedCredentials, scope: string, stored
     const own = stored[method];
     const later = recorded[method];
     const isDenied = own === 'unreadable' || own?.isAccepted === false;
+    // The stored rule (`own`) stays if it is a denial or unreadable, or if nothing is recorded. A recorded rule
+    // (`later`) that allows the method applies only if no rule is stored. A recorded denial or removal (`null`)
+    // replaces a stored rule that allows the method.
     const rule = isDenied || later === undefined || later?.isAccepted === true ? (own ?? later) : later;
     return rule === undefined || rule === null ? [] : [[method, rule] as const];
   });

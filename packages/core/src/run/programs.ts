@@ -121,23 +121,33 @@ export function followPrograms<P extends Program>(
     shutDown.has(id) && !known.some((one) => one.id === id && ['failed', 'crashed', 'lost'].includes(one.state));
   const excuse = (one: P): P =>
     isShutDown(one.id) ? { ...one, state: 'stopped', cause: 'stopped when its host shut down' } : one;
+  // `before` is the previous result and `reported` is the new report, both with cleanly shut down programs as
+  // `stopped`.
   const before = known.map((one) => (one.state === 'starting' ? one : excuse(one)));
   const reported = named.map(excuse);
   const reports = new Map(reported.map((report) => [report.id, report]));
+  // A program is an additional instance, and not a replacement, if it was starting while none of its service was
+  // missing.
   const isAdded = ({ id, service }: P): boolean => {
     const last = before.find((one) => one.id === id && one.state === 'starting');
     return (
       last !== undefined && (last.isAdded ?? !before.some((one) => one.service === service && hasEnded(one.state)))
     );
   };
+  // `alive` contains the reported programs that have not exited. `running` is the same list, with `isAdded` set on the
+  // additional instances that are still starting.
   const alive = reported.filter(({ state }) => !hasEnded(state));
   const added = alive.filter(isAdded);
   const running = alive.map(
     (one): P => (one.state === 'starting' && added.includes(one) ? { ...one, isAdded: true } : one),
   );
+  // A program is retired, and so not missing, if it was stopped on purpose (other than by a shutdown), or if it is a
+  // unit that the report no longer lists, which means that it was disconnected.
   const isRetired = (id: string): boolean =>
     reports.has(id) ? reports.get(id)?.state === 'stopped' && !isShutDown(id) : id.startsWith(UNIT_ID_PREFIX);
+  // The programs that should be running, including those that were already missing.
   const expected = before.filter(({ id, state }) => state !== 'starting' && !isRetired(id));
+  // The candidates for missing programs: those that have exited or are no longer reported, and are not retired.
   const ended = new Map<string, P>();
   for (const last of [...expected, ...reported]) {
     const now = reports.get(last.id) ?? toUnreported(last);
@@ -150,7 +160,9 @@ export function followPrograms<P extends Program>(
   const missed = [...Map.groupBy(worstFirst, ({ service }) => service)].flatMap(([service, all]) => {
     const count = (programs: readonly P[]): number => programs.filter((one) => one.service === service).length;
     const present = count(alive.filter((one) => one.state !== 'starting' || added.includes(one)));
-    // A program that fails at every start has a new id each time, but counts as missing only once.
+    // The service should have its expected and additional instances, and at least one. Keep only as many candidates as
+    // it lacks. A replacement is not `present` while it is starting. A program that fails at every start has a new id
+    // each time, but counts as missing only once.
     return all.slice(0, Math.max(0, Math.max(1, count(expected) + count(added)) - present));
   });
   return [...running, ...missed];

@@ -38,7 +38,10 @@ export type AttentionReason = (typeof attentionReasons)[number];
 const fleetQuery = Type.Object({
   /** How many matching hosts to skip. */
   offset: Type.Optional(digits()),
-  /** 100 by default, and at most 500. With 0, the response has only the totals. */
+  /**
+   * How many hosts to return: 100 by default. A value above 500 is treated as 500. With 0, the response has only the
+   * totals.
+   */
   limit: Type.Optional(digits()),
   /** A part of the host id, matched case-insensitively. */
   search: Type.Optional(sentence(200)),

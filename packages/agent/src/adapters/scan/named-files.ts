@@ -84,6 +84,8 @@ function buildNamedFiles(
     // Any user can put the path of a device in a command line, and opening a device may have side effects.
     if (real === undefined || !attempt(() => statSync(real).isFile())) return text;
     readPieces(real, { maxBytes: SCRIPT_BYTES }, (piece) => {
+      // `readPieces` adds a newline before and after the content, which `subarray` removes. A zero byte means a binary
+      // file.
       if (!piece.includes(0)) text = piece.subarray(1, -1).toString();
       return true;
     });

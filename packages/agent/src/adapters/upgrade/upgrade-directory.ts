@@ -70,8 +70,10 @@ export class UpgradeDirectory {
    */
   async assertRoom({ bytes }: ReleaseManifest): Promise<void> {
     const { bavail, bsize } = await statfs(this.#parent);
+    // `state-a` is one of the two files in which the agent stores its credentials. It is unrelated to
+    // `upgrade/state.json`.
     const { size } = await stat(join(this.#parent, 'state-a')).catch(() => ({ size: 0 }));
-    // A rotation can double the size of the state file.
+    // A rotation can double the size of that file.
     const reserve = Math.max(MIN_RESERVE_BYTES, 2 * size);
     if (bavail * bsize < bytes + reserve) throw new RollcallError('disk_full', { bytes });
   }
@@ -100,8 +102,8 @@ export class UpgradeDirectory {
   }
 
   /**
-   * Deletes everything except the state file and the executable of `manifest`, if one is given. A failure only wastes
-   * space, so it is ignored.
+   * Deletes all files in `upgrade/` except `state.json` and the executable of `manifest`, if one is given.
+   * Subdirectories are left in place. A failure only wastes space, so it is ignored.
    */
   async keepOnly(manifest: ReleaseManifest | undefined): Promise<void> {
     const kept = [this.#stateFile, manifest && this.#executable(manifest)];

@@ -190,7 +190,8 @@ function viewNow({ view, io }: Context): Context['view'] {
  * field `leg` gives the number of the pass and the id of the other one.
  *
  * The function normally moves on to the second pass once that exists. It stays with the first pass if `until` is a
- * phase before `done`, or after a leak, where the watch waits only until the leaked version is rejected.
+ * phase before `done`, or after a leak, where the watch waits only until the leaked version is rejected. That applies
+ * only once it has read the first pass: if its first read already returns the second pass, it follows the second pass.
  */
 export function followPasses(
   read: (id: string) => Promise<RotationStatus>,

@@ -58,8 +58,12 @@ export function follows(call: CallTime, other: CallTime): boolean {
  */
 export function laterOf(a: CallTime, b: CallTime): CallTime {
   const earliestMs = Math.max(a.earliestMs ?? -Infinity, b.earliestMs ?? -Infinity);
+  // If both calls have the same source, the result's `order` keeps the lower of their first positions. Otherwise
+  // `first` is `false`, and spreading it adds nothing.
   const first = distanceInOrder(a, b) !== undefined && { first: Math.min(firstPosition(a), firstPosition(b)) };
   const timeOf = ({ latestMs, order }: CallTime): CallTime => ({
+    // The order within a source overrides the time bounds, so the other call's `earliestMs` can be after the chosen
+    // call's `latestMs`. Limit it, so that the bounds remain a valid interval.
     ...(earliestMs > -Infinity && { earliestMs: Math.min(earliestMs, latestMs) }),
     latestMs,
     ...(order && { order: { ...order, ...first } }),

@@ -46,6 +46,8 @@ export function predictBlockers(
   participants: readonly (RegisteredHost & Partial<Participant>)[],
   nowMs: number,
 ): Blocker[] {
+  // `reasonOf` returns its second argument if nothing keeps the host from taking part. `available` is only a sentinel
+  // for that case. It is compared by identity, and its code is never reported.
   const available: Reason = { code: 'switch_pending' };
   return participants.flatMap((participant) => {
     if (isEvicted(participant)) return [];

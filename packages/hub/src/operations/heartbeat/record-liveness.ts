@@ -107,7 +107,12 @@ function setAgentVersion(entry: HostEntry, { agent }: ReceivedHeartbeat['body'])
 
 /**
  * Records that a host sent an old version after it had switched, which blocks the rotation. Any sender can set this
- * mark, but only one with the host's strongest credential (`isBelieved`) can lift it.
+ * mark (`sentOther`).
+ *
+ * Only a sender with the host's strongest credential (`isBelieved`) can start to clear the mark, by sending the right
+ * version. That resets `isLast`, which means that the old version is the last one that the host sent. The mark itself
+ * stays, and blocks the rotation until it is as old as a stale heartbeat. A host that alternates between two versions
+ * therefore keeps blocking.
  */
 export function recordOldVersions({ sender, time: { monotonicMs } }: ReceivedHeartbeat, isBelieved: boolean): void {
   const { entry, version, tokens } = sender;

@@ -106,6 +106,9 @@ export async function storeLostHost(hub: Using<'evidence'>, tx: Tx, ticket: Tick
     pool: pool.name,
     state: 'expired',
     since,
+    // `null` means that an operator ended the earlier host with this id, by evicting or removing it. The trust record
+    // skips a host whose incarnation matches its membership, as an ordinary pool join or departure. With `null`, it
+    // records the host, and so keeps the revocation.
     incarnation: wasEnded ? null : incarnation,
     joined_by: null,
   });
@@ -116,8 +119,8 @@ export async function storeLostHost(hub: Using<'evidence'>, tx: Tx, ticket: Tick
 
 /**
  * Prevents a returning host's new assignments from replacing tokens that the restore has lost with older ones. For each
- * secret of which the host reports later versions than the hub would assign, stores the assignment with an earlier
- * position than the host's own. The host then counts as ahead of the hub, like the hosts in the backup.
+ * secret of which the host reports later versions than the hub would assign, stores the assignment with the host's
+ * epoch and a lower revision than the host's. The host then counts as ahead of the hub, like the hosts in the backup.
  */
 export async function keepLaterTokens(
   { vault, epoch, clock }: Basics,
@@ -139,6 +142,9 @@ export async function keepLaterTokens(
     // If the hub has rolled back the host's newest version, the host must not keep that version.
     if (versions.some(({ version, state }) => version === newest && (state === 'disabled' || state === 'destroyed')))
       continue;
+    // The hub takes the difference between the two revisions as the most versions that it can have lost
+    // (`countLostVersions`). So lower the revision by the number of newer versions, and by at least 1, so that the host
+    // is ahead.
     const revision = Math.max(0, reported.revision - Math.max(1, newest - issued.send));
     await writeAssignments(tx, vault, [
       { ...issued, epoch: reported.epoch, revision, ackedRevision: 0, ackedAt: null },

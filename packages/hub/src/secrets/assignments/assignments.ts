@@ -108,6 +108,9 @@ export interface NewRevision
  * removed and added again. A rollback is therefore a new revision, and a replayed delivery is never applied.
  */
 export async function issueRevisions(tx: Tx, vault: Vault, revisions: readonly NewRevision[]): Promise<void> {
+  // A host without an assignment may have been removed and added again. Its revisions therefore start above `used`, the
+  // hub's upper bound for the revisions of all purged hosts. `first` only shows whether there is such a host, and
+  // supplies the current time.
   const first = revisions.find(({ before }) => before === undefined);
   const used = first === undefined ? 0 : (await readPurged(tx, vault, first.issuedAt)).revision;
   await writeAssignments(

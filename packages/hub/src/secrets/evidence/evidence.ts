@@ -160,6 +160,10 @@ export async function createEvidenceRecorder(
     // Monotonic time continues while a process is stopped, so only the missing calls of `tick` show the gap.
     const gapMs = isTicking && elapsedMs > limits.freshMinMs ? Math.max(wallMs, elapsedMs) : wallMs - elapsedMs;
     last = now;
+    // A gap never counts as quiet time, and the quiet period keeps its length. There are three cases. After a long gap,
+    // `skipGap` moves the start of the observation forward, and past uses keep their times. If the clock was set back,
+    // `skipGap` with a gap of 0 only limits future times to the present. After a short gap, `moveOverStop` moves all
+    // times forward, including those of past uses.
     if (gapMs > limits.freshMinMs) changeOwn((evidence) => skipGap(evidence, gapMs, now.nowMs));
     else if (wallMs < 0) changeOwn((evidence) => skipGap(evidence, 0, now.nowMs));
     else if (gapMs > limits.clockNoiseMs) changeOwn((evidence) => moveOverStop(evidence, gapMs, now.nowMs));

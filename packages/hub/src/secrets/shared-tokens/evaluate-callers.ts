@@ -84,6 +84,8 @@ export async function evaluateCallers(
   for (const call of counterpart.observe(rotation).callersBehind) all.note(historyOf(call, terms, rotation));
   const unsettled = callersBehind(findUnsettled(all.values(), terms), retiringVersion(rotation), shown);
   const blamed = new Set(unsettled.filter((call) => isToBlame(call, terms)).map(callerKey));
+  // `seen` contains the callers that have sent the retiring version at any time during this rotation. `behind` keeps
+  // those that are not known to have sent another version since.
   const seen = all.values().filter((one) => wasBehindIn(rotation, one));
   const behind = listLastCalls(seen, retiringVersion(rotation));
   const isHistoryShort = isUnattended && terms.nowMs - lostAtMs < PATIENT_WINDOWS * quietWindowMs;

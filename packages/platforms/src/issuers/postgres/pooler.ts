@@ -112,6 +112,8 @@ export function createPoolers(
     const known = found?.address === address && found.kind !== 'unknown' ? found : undefined;
     const canReuseFinding = known !== undefined && !isNew;
     if (login.host === '' || canReuseFinding) return;
+    // If the inspection fails, keep an earlier clear finding for this address. Without one, record no finding if the
+    // address is one of the issuer's own servers, and otherwise record `unknown` with the cause.
     found = await inspectAddress(login, address).catch(
       (error: unknown): Finding | undefined =>
         known ?? (servers.includes(address) ? undefined : { address, kind: 'unknown', cause: describeError(error) }),

@@ -83,6 +83,9 @@ export class ProtocolWatch {
     const answers = await this.#askServer(to).catch(warnAbout);
     this.#runningTests -= 1;
     if (answers === undefined || id !== this.#latestTest) return;
+    // A front that does not terminate TLS cannot parse a TLS handshake, and so rejects callers that use TLS. Recent
+    // unparsable traffic suggests that there are such callers. A server that accepts both TLS and plain HTTP then
+    // counts as a mismatch too.
     const mayRejectTlsCallers = !this.#server.terminatesTls && this.#now() - this.#lastUnparsedMs < RECENT_TRAFFIC_MS;
     const mismatch = evaluateAnswers(answers, { previous: this.mismatch, mayRejectTlsCallers });
     this.#finding = mismatch && { mismatch, at: to };
@@ -97,6 +100,8 @@ export class ProtocolWatch {
     // Some servers close the connection of a caller without the token, so only the readiness request proves a change.
     const askAsBefore = async (): Promise<ServerAnswers['http']> => {
       const ready = this.#server.lastReady();
+      // A server that was never ready has no request to repeat. `timeout` stands for an inconclusive result here: as
+      // for a slow server, it proves no mismatch.
       if (ready === undefined) return (await isListening(to)) ? 'timeout' : 'not_listening';
       return classify(ready.to, async () => (await examine({ ...question, to: ready.to }, ready.ways))?.status);
     };

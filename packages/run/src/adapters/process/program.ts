@@ -79,6 +79,7 @@ export class Program {
     credentials: readonly HeldCredential[],
     onEnd: (ending: Ending) => void,
   ): void {
+    // Record the processes of the existing runs in `family`, before the new run's processes appear beside them.
     for (const other of this.#runs.values()) this.#findFamily(other);
     const inherited = { ...withVersions(process.env, this.#standIns, credentials), ...variables };
     // An operator may have declared the secret as a list of keys since the wrapper started.
@@ -148,6 +149,7 @@ export class Program {
     if (started === undefined) return;
     const startMs = performance.now();
     const asked = new Set<number>();
+    // Record the run's processes in `family` now, while the process tree still links them to the main process.
     if (!this.#isAlone(started)) this.#findFamily(started);
     for (;;) {
       for (const pid of await terminated()) asked.add(pid);
