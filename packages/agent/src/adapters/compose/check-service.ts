@@ -1,6 +1,6 @@
 /**
  * Checks that recreating a Docker Compose service would change only its secrets, by comparing its containers with its
- * Compose files. The Compose driver (`compose.ts`) and `rollcall connect` both use these checks.
+ * Compose files. The Compose driver (`compose.ts`) and `rollcall service connect` both use these checks.
  *
  * An obstacle is a reason not to recreate the service. `compose_differs` means that recreating it would deploy an
  * unrelated edit, and `compose_unusable` covers the other reasons here. A service's settings are a map of texts, such
