@@ -83,7 +83,7 @@ describe.skipIf(!hasHelm)('adopted Secrets', () => {
   it.each(deployments)('without the webhook, are repaired after %s, which succeeds', async (how, name, deploy) => {
     await deploy();
     await untilKept(name, current);
-    expect(await team.untilEvent(name, /^Repaired/)).toContain(how.startsWith('kubectl') ? 'to kubectl' : 'to helm');
+    expect(await team.untilEvent(name, /^Repaired/)).toContain(how.startsWith('kubectl') ? 'by kubectl' : 'by helm');
   });
 
   it('give a signing key its format and its list, once each reader has that list', async () => {

@@ -50,7 +50,7 @@ const asksAfterAlternating: Wait = {
 const notSwitched: SettlingRule = {
   name: 'not_switched',
   condition:
-    'The caller has sent the old version during this rotation, and has neither switched to the new version nor been replaced.',
+    'The program has sent the old version during this rotation, and has neither switched to the new version nor been replaced.',
   applies: () => true,
   wait: untilItSwitches,
   patience: { text: 'at once', ms: () => 0 },
