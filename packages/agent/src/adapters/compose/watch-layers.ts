@@ -39,7 +39,7 @@ export class LayerWatch {
     if (last?.cacheKey === cacheKey && !isOld) return last.obstacle;
     const obstacle = await listLayerData(target, reading, discards, NAMED_PATHS).then(
       (data): Obstacle | undefined =>
-        data.length > 0 ? { problem: 'compose_data_at_risk', cause: `it has ${data.join(', ')}` } : undefined,
+        data.length > 0 ? { problem: 'compose_data_at_risk', cause: `it contains ${data.join(', ')}` } : undefined,
       (): Obstacle => ({ problem: 'compose_unusable', cause: '`docker diff` fails for it, or lists too many files' }),
     );
     this.#listed.set(unit, { cacheKey, atMs: this.#clock.monotonic(), obstacle });
