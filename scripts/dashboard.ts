@@ -1,13 +1,24 @@
 /** Builds the dashboard into `packages/dashboard/dist`. */
 import { join } from 'node:path';
-import { build, defaultClientConditions, type Rolldown } from 'vite';
+import { build, defaultClientConditions, type Plugin, type Rolldown } from 'vite';
 import { root } from './package/workspace.ts';
 
+const REMEDY_BUILDERS = ['wait', 'decide', 'repair', 'onHub', 'onHost', 'option'];
+
+/** Replaces Vite's code for preloading. The charts and the map need no other files, so there is nothing to preload. */
+const withoutPreloading: Plugin = {
+  name: 'without-preloading',
+  enforce: 'pre',
+  load: (id) => (id === '\0vite/preload-helper.js' ? 'export const __vitePreload = (load) => load();' : undefined),
+};
+
+/** Builds the dashboard into `outDir`, which is relative to its package, and resolves to the files. */
 export async function buildDashboard(outDir = 'dist'): Promise<Rolldown.RolldownOutput> {
   const built = await build({
     root: join(root, 'packages/dashboard'),
     configFile: false,
     logLevel: 'warn',
+    plugins: [withoutPreloading],
     resolve: { conditions: ['rollcall-source', ...defaultClientConditions] },
     // Vitest sets NODE_ENV, and the tests must see the same files as users.
     oxc: { jsx: { runtime: 'automatic', importSource: 'preact', development: false } },
@@ -21,6 +32,8 @@ export async function buildDashboard(outDir = 'dist'): Promise<Rolldown.Rolldown
       cssCodeSplit: false,
       // The content security policy forbids `data:` URLs.
       assetsInlineLimit: 0,
+      // These functions only build the remedies of errors, so a table of errors that no page uses can be left out.
+      rolldownOptions: { treeshake: { manualPureFunctions: REMEDY_BUILDERS } },
     },
   });
   return built as Rolldown.RolldownOutput;

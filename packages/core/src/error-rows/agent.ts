@@ -17,32 +17,16 @@ import {
 // biome-ignore format: one row, one line
 export const agentRows = {
   // --- Agent: state, startup and hub connection. A detail named `hint` replaces the hint of the row.
-  agent_not_running: [503, 1, 'No agent is running with this state directory.', 'Start it: `rollcall agent join --state DIR`. If you specified your own configuration file for it, add --config FILE.', 'retry'],
-  agent_no_answer: [504, 1, 'The agent is running, but did not answer.', 'The request may have succeeded. Check the load on this host and `journalctl -u rollcall-agent`, and then repeat the command.', 'retry'],
-  state_loose_mode: [500, 2, 'Other users can read the state directory or a file in it.', 'Run the command shown under `fix`. If another user may have read it, follow docs/guides/respond-to-a-leak.md.'],
-  state_wrong_owner: [500, 2, 'The state directory or a file in it belongs to another user.', 'Start the agent as that user, or run the command shown under `fix`. If another user may have read it, follow docs/guides/respond-to-a-leak.md.'],
   state_unreadable: [500, 1, 'The agent cannot read its state. Nothing was changed.', 'Fix the problem shown under `cause`. Do not delete the file: it contains this host\'s identity.'],
-  state_torn: [500, 1, 'The agent\'s state is corrupt. Nothing was changed, and no new identity was created.', 'Restore the state directory from a backup. If you have none, move the directory aside and run `rollcall host rejoin HOST` on the hub.'],
-  state_too_new: [500, 2, 'A newer version of the agent wrote this state.', 'Start that version or a newer one.'],
   state_locked: [409, 2, 'Another agent is using this state directory.', 'Stop the other agent first. See `rollcall agent status --state DIR`.'],
   state_unwritable: [500, 1, 'The agent cannot write its state. It keeps using its current credentials.', 'Check the disk and the mount of the state directory. The agent retries automatically.', 'retry'],
-  state_unconfirmed: [409, 3, 'A token file or service does not match the agent\'s stored state, and the hub has not confirmed that state since the agent started.', 'The agent\'s own state may be outdated, so leave token files and services as they are. Restore the connection to the hub and wait.'],
   disk_full: [507, 1, 'The disk is full. Nothing was changed.', 'Free up disk space or inodes (`df -i`). Rollcall resumes automatically.', 'retry'],
   socket_path_too_long: [400, 2, 'The path of a socket in the state directory is too long for this system.', 'Use a state directory with a shorter path.'],
-  identity_missing: [400, 2, 'This host has no identity yet.', 'Start with --join FILE, or with --hub URL --host ID --hub-root-file F --master-file F.'],
   certificate_refused: [401, 1, 'The hub refused to issue a certificate to this host.', repair('host')`Check that the hub has pinned this host's key: compare ${AGENT_STATUS} here with ${option(onHub('pin show', HOST))} on the hub. A key pinned on first use must be confirmed first.` as Remedy],
   certificate_unusable: [502, 1, 'The agent rejected a certificate that the hub issued.', 'The agent keeps its current certificate and retries. Its log shows which check failed.', 'retry'],
-  identity_contradiction: [409, 2, 'The flags contradict the identity in the state directory.', 'Omit the flag to keep that identity, or use another state directory.'],
-  malformed_hub_address: [400, 2, 'Invalid hub address.', 'Use https://NAME:PORT, without a path.'],
-  join_refused: [401, 1, 'The hub refused the join token.', 'The token was already used, has expired or was replaced. Create a new one on the hub: `rollcall host rejoin HOST`. For a pool token, see the cause: `rollcall pool show POOL`. If an unknown machine has joined as this host, first follow docs/guides/respond-to-a-leak.md.'],
-  join_token_other_host: [409, 2, 'The join token was created for other hosts.', 'If this machine is registered under a different name, pass it with --host ID. Otherwise, create a join token for it.'],
-  join_token_used: [409, 1, 'This join token has already been used. The agent keeps the identity from that join.', 'Remove the token from the configuration.'],
   commands_refused: [502, 1, 'The host\'s listener rejects commands from this hub.', repair('host')`The host may not have its keys yet. Run ${AGENT_STATUS} on that host.` as Remedy, 'retry'],
   hub_timeout: [504, 1, 'The hub did not answer in time.', 'Check the network to the hub, and the load on the hub.', 'retry'],
   hub_failed: [502, 1, 'The hub reported an internal failure, such as a full disk.', repair('hub')`The problem is on the hub, not on this host. Run ${HUB_STATUS} on the hub's machine, and read the hub's log.` as Remedy, 'retry'],
-  pin_missing: [409, 3, 'The hub has not pinned (recorded) a public key for this host, so it cannot encrypt and deliver secrets to the host.', 'On the hub, run `rollcall host rejoin HOST`, or see `rollcall pin accept-first-use --help`.'],
-  pin_contested: [409, 3, 'The hub has pinned a different key for this host.', 'Compare `rollcall agent status` here with `rollcall pin show HOST` on the hub. If you reinstalled or restored this host, or reset its key, approve the new key on the hub. Otherwise, a machine with a copy of this host’s disk may have replaced the pinned key. In that case, evict the host and rotate its shared tokens.'],
-  pin_unusable: [409, 3, 'The hub cannot use this host\'s key.', 'Move the state directory aside, then run `rollcall host rejoin HOST` on the hub.'],
 
   // --- Agent: token files
   token_file_in_the_way: [409, 3, 'The path of a token file is occupied by something that the agent did not create. The agent left it unchanged.', 'Move it aside, or use another path. The agent writes the file within seconds.'],
@@ -72,4 +56,26 @@ export const agentRows = {
   token_file_missing: [409, 3, 'The agent did not write a token file in time.', repair('host')`Run ${AGENT_STATUS}. Check that the agent reaches the hub, and that the secret or identity is assigned to this host.` as Remedy],
   token_file_restart_waiting: [409, 3, 'The program that reads a token file is waiting to restart, because the instances of a service must not all restart at the same time.', wait`The next restart begins when the previous instance has started and stayed up. ${SHOW_HOST} shows which host the program is waiting for.` as Remedy, 'retry'],
   token_file_reload_timeout: [500, 1, 'The reload, drain or restart command of a token file timed out and was killed.', 'Find out why it hangs, or raise reload_timeout, drain_timeout or restart_timeout. The agent retries with a longer timeout.', 'retry'],
+} as const;
+
+/** Errors that stop an agent from starting or joining, or that only a local command prints. */
+// biome-ignore format: one row, one line
+export const agentStartupRows = {
+  // --- Agent: starting and joining
+  agent_not_running: [503, 1, 'No agent is running with this state directory.', 'Start it: `rollcall agent join --state DIR`. If you specified your own configuration file for it, add --config FILE.', 'retry'],
+  agent_no_answer: [504, 1, 'The agent is running, but did not answer.', 'The request may have succeeded. Check the load on this host and `journalctl -u rollcall-agent`, and then repeat the command.', 'retry'],
+  state_loose_mode: [500, 2, 'Other users can read the state directory or a file in it.', 'Run the command shown under `fix`. If another user may have read it, follow docs/guides/respond-to-a-leak.md.'],
+  state_wrong_owner: [500, 2, 'The state directory or a file in it belongs to another user.', 'Start the agent as that user, or run the command shown under `fix`. If another user may have read it, follow docs/guides/respond-to-a-leak.md.'],
+  state_torn: [500, 1, 'The agent\'s state is corrupt. Nothing was changed, and no new identity was created.', 'Restore the state directory from a backup. If you have none, move the directory aside and run `rollcall host rejoin HOST` on the hub.'],
+  state_too_new: [500, 2, 'A newer version of the agent wrote this state.', 'Start that version or a newer one.'],
+  state_unconfirmed: [409, 3, 'A token file or service does not match the agent\'s stored state, and the hub has not confirmed that state since the agent started.', 'The agent\'s own state may be outdated, so leave token files and services as they are. Restore the connection to the hub and wait.'],
+  identity_missing: [400, 2, 'This host has no identity yet.', 'Start with --join FILE, or with --hub URL --host ID --hub-root-file F --master-file F.'],
+  identity_contradiction: [409, 2, 'The flags contradict the identity in the state directory.', 'Omit the flag to keep that identity, or use another state directory.'],
+  malformed_hub_address: [400, 2, 'Invalid hub address.', 'Use https://NAME:PORT, without a path.'],
+  join_refused: [401, 1, 'The hub refused the join token.', 'The token was already used, has expired or was replaced. Create a new one on the hub: `rollcall host rejoin HOST`. For a pool token, see the cause: `rollcall pool show POOL`. If an unknown machine has joined as this host, first follow docs/guides/respond-to-a-leak.md.'],
+  join_token_other_host: [409, 2, 'The join token was created for other hosts.', 'If this machine is registered under a different name, pass it with --host ID. Otherwise, create a join token for it.'],
+  join_token_used: [409, 1, 'This join token has already been used. The agent keeps the identity from that join.', 'Remove the token from the configuration.'],
+  pin_missing: [409, 3, 'The hub has not pinned (recorded) a public key for this host, so it cannot encrypt and deliver secrets to the host.', 'On the hub, run `rollcall host rejoin HOST`, or see `rollcall pin accept-first-use --help`.'],
+  pin_contested: [409, 3, 'The hub has pinned a different key for this host.', 'Compare `rollcall agent status` here with `rollcall pin show HOST` on the hub. If you reinstalled or restored this host, or reset its key, approve the new key on the hub. Otherwise, a machine with a copy of this host’s disk may have replaced the pinned key. In that case, evict the host and rotate its shared tokens.'],
+  pin_unusable: [409, 3, 'The hub cannot use this host\'s key.', 'Move the state directory aside, then run `rollcall host rejoin HOST` on the hub.'],
 } as const;

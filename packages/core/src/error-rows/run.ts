@@ -17,21 +17,8 @@ import {
 // biome-ignore format: one row, one line
 export const runRows = {
   // --- rollcall run
-  run_unsupported: [501, 2, '`rollcall run` requires Linux and a version of Node that includes the node:ffi module.', 'Use the Debian package, or the latest Node 26.'],
-  run_not_granted: [403, 2, 'This user has no access to the secret.', 'On the agent\'s host, repeat the command as root with `--grant USER` and without the program. If the agent uses another directory, add --state DIR.'],
-  run_secret_missing: [409, 3, 'The agent has not provided the secret.', repair('host')`Check the name, and see ${AGENT_STATUS}. To give this host the secret, run this on the hub: ${ASSIGN}.` as Remedy, 'retry'],
-  run_secret_withdrawn: [409, 3, 'The secret has been withdrawn from this host, so the program cannot run.', decide`Run this on the hub, then start the program again: ${ASSIGN}.` as Remedy],
-  run_mount_unusable: [409, 3, 'The mounted Kubernetes Secret is unreadable or contains no token.', 'Mount the whole Secret, and pass the paths of the mounted key files to --secret and --accept-file. The container\'s user must be able to read both files.'],
-  run_install_failed: [409, 2, 'Rollcall cannot copy its executable.', 'Run the command in Rollcall\'s image, and mount an empty, writable volume at a short path such as /rollcall.'],
-  run_program_unusable: [400, 2, 'The program cannot be started.', 'Check that it exists and is executable. In a cron line or a unit, use its full path.'],
-  run_template_unusable: [400, 2, 'Rollcall cannot render the --template file.', 'Fix the cause, and run the command again. The user that runs the program must be able to read the file. The template syntax is described in docs/reference/token-files.md.'],
-  run_listen_failed: [409, 2, 'Rollcall cannot listen on the --listen or --hold address.', 'Run `ss -ltnp` to see whether another process uses the address. Your program must listen on the --to address instead. Ports below 1024 require privileges.'],
-  run_backend_taken: [409, 2, 'Another process is already listening on the --to address.', 'Find it with `ss -ltnp`, and stop it. It may be an earlier run of the program.'],
-  run_tls_unusable: [400, 2, 'Rollcall cannot load the certificate and key.', 'Check that both files are readable and in PEM format, and that the key matches the certificate.'],
-  run_response_malformed: [502, 1, 'A program sent a response that is not HTTP.', 'Check that --to specifies the program\'s plain HTTP port, without TLS. For another protocol, use --hold instead of --listen.'],
   run_process_running: [409, 3, 'A connected job, or a process started by `rollcall run`, is still running with the previous version.', wait`If it is a job, wait until it finishes. If it is a daemon, restart it, and add --restart to its command so that Rollcall restarts it next time.` as Remedy, 'retry'],
   run_version_retired: [409, 3, 'A process started by `rollcall run` uses a version that is no longer accepted.', 'Stop or restart that process.'],
-  run_version_missing: [409, 3, 'This host does not accept that version of the secret.', decide`Enable it on the hub, and try again: ${option(onHub('secret enable', SECRET, '--version', input('N'), '--for', '1h'))}.` as Remedy],
   run_daemon_gone: [409, 3, 'A unit is active, but its daemon has exited.', 'Check the unit\'s log, and restart or stop the unit.'],
   run_restart_failed: [409, 3, 'A program failed to start with the current version of the secret.', 'Check the program\'s log and fix the cause, or raise --start-timeout. If the previous version still works, Rollcall runs the program with that version and retries later. Restart the service to retry now.'],
   run_drain_failed: [409, 3, 'The drain command of a unit failed, and may have left the program out of service.', 'Fix the cause, or raise --drain-timeout. The agent retries the drain after 1, 4 and 16 minutes, and then every hour. If you restart the unit yourself, first wait for its jobs to finish, because a manual restart does not run the drain command.'],
@@ -51,6 +38,25 @@ export const runRows = {
   run_not_running: [503, 1, 'The service, its front or its `rollcall run` process has not started, or has exited unexpectedly.', decide`Start it. If the service no longer exists, run this on its host: ${option(onHost('service remove', SERVICE_NAME))}.` as Remedy, 'retry'],
   run_stopped: [409, 3, 'The service was stopped. Rotations do not wait for it.', decide`Start it again, or remove it: ${option(onHost('service remove', SERVICE_NAME))}.` as Remedy],
   run_processes_unknown: [500, 1, 'Rollcall cannot track the processes that use this secret.', 'Check the .run file next to the token file. Its file system must support locks.', 'retry'],
+} as const;
+
+/** Errors that `rollcall run` or a front only prints or logs. */
+// biome-ignore format: one row, one line
+export const runLocalRows = {
+  // --- rollcall run: starting a program
+  run_unsupported: [501, 2, '`rollcall run` requires Linux and a version of Node that includes the node:ffi module.', 'Use the Debian package, or the latest Node 26.'],
+  run_not_granted: [403, 2, 'This user has no access to the secret.', 'On the agent\'s host, repeat the command as root with `--grant USER` and without the program. If the agent uses another directory, add --state DIR.'],
+  run_secret_missing: [409, 3, 'The agent has not provided the secret.', repair('host')`Check the name, and see ${AGENT_STATUS}. To give this host the secret, run this on the hub: ${ASSIGN}.` as Remedy, 'retry'],
+  run_secret_withdrawn: [409, 3, 'The secret has been withdrawn from this host, so the program cannot run.', decide`Run this on the hub, then start the program again: ${ASSIGN}.` as Remedy],
+  run_mount_unusable: [409, 3, 'The mounted Kubernetes Secret is unreadable or contains no token.', 'Mount the whole Secret, and pass the paths of the mounted key files to --secret and --accept-file. The container\'s user must be able to read both files.'],
+  run_install_failed: [409, 2, 'Rollcall cannot copy its executable.', 'Run the command in Rollcall\'s image, and mount an empty, writable volume at a short path such as /rollcall.'],
+  run_program_unusable: [400, 2, 'The program cannot be started.', 'Check that it exists and is executable. In a cron line or a unit, use its full path.'],
+  run_template_unusable: [400, 2, 'Rollcall cannot render the --template file.', 'Fix the cause, and run the command again. The user that runs the program must be able to read the file. The template syntax is described in docs/reference/token-files.md.'],
+  run_listen_failed: [409, 2, 'Rollcall cannot listen on the --listen or --hold address.', 'Run `ss -ltnp` to see whether another process uses the address. Your program must listen on the --to address instead. Ports below 1024 require privileges.'],
+  run_backend_taken: [409, 2, 'Another process is already listening on the --to address.', 'Find it with `ss -ltnp`, and stop it. It may be an earlier run of the program.'],
+  run_tls_unusable: [400, 2, 'Rollcall cannot load the certificate and key.', 'Check that both files are readable and in PEM format, and that the key matches the certificate.'],
+  run_response_malformed: [502, 1, 'A program sent a response that is not HTTP.', 'Check that --to specifies the program\'s plain HTTP port, without TLS. For another protocol, use --hold instead of --listen.'],
+  run_version_missing: [409, 3, 'This host does not accept that version of the secret.', decide`Enable it on the hub, and try again: ${option(onHub('secret enable', SECRET, '--version', input('N'), '--for', '1h'))}.` as Remedy],
   run_file_outdated: [409, 3, 'One of the program\'s files does not contain the version that the program must start with.', repair('input')`Run ${connect(FILE)} as root. If the agent cannot update the file, that command explains why.` as Remedy],
   run_secret_in_arguments: [400, 2, 'The program\'s arguments contain the secret, so the program would start with this same version even after a rotation.', 'Replace the value with {rollcall:VARIABLE}, where VARIABLE is the secret\'s environment variable.'],
 } as const;
