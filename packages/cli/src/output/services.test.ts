@@ -136,6 +136,15 @@ describe('the status of a rotation with services', () => {
     expect(formatSummary(accepting, view).join('\n')).not.toContain('by rule');
   });
 
+  it('says which versions the rules mean in a rollback', () => {
+    const status = { ...observing, callersBehind: [{ ...nightly, rule: 'not_switched' }] };
+    const reverting = { ...status, rotation: { ...status.rotation, phase: 'reverting' as const } };
+    expect(formatSummary(reverting, view)).toContain(
+      '  In this rollback, "old" means version 2, and "new" means version 1.',
+    );
+    expect(formatSummary(status, view).join('\n')).not.toContain('In this rollback');
+  });
+
   it.each(['reverting', 'withdrawing', 'rolled_back'] as const)('says in %s that the old version stays', (phase) => {
     const lines = formatRotation({ ...observing, rotation: { ...observing.rotation, phase } }, view);
     expect(lines).toContainEqual(expect.stringMatching(/old version +1 stays accepted$/));

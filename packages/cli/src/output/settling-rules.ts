@@ -1,9 +1,12 @@
-/** Formats why the callers of the old version still hold a rotation. */
+/** Formats why the callers of the old version still block a rotation. */
 import { explainSettlingRule } from '@rollcall/core/internal/settling-rules';
 import type { RotationStatus } from '@rollcall/protocol';
 import { formatNames, indented, type View } from './page.ts';
 
-/** One entry for each rule, with its callers. Empty in the phases that do not wait for callers, and for a hub that names no rules. */
+/**
+ * Returns one entry for each rule, with its callers. The result is empty in the phases that do not wait for callers, and
+ * for a hub that reports no rules.
+ */
 export function formatSettlingRules({ rotation, callersBehind }: RotationStatus, view: View): string[] {
   if (rotation.phase !== 'observe' && rotation.phase !== 'reverting') return [];
   const entries = [...Map.groupBy(callersBehind, ({ rule }) => rule)].flatMap(([rule, callers]) => {
@@ -15,7 +18,12 @@ export function formatSettlingRules({ rotation, callersBehind }: RotationStatus,
       ...(explanation === undefined ? [] : indented(explanation, view, 4)),
     ];
   });
-  return entries.length === 0
-    ? []
-    : ['Programs that block the rotation, by rule (docs/concepts/callers.md):', ...entries];
+  if (entries.length === 0) return [];
+  // The rules are worded for a rotation, and a rollback moves callers in the other direction.
+  const direction = `In this rollback, "old" means version ${rotation.to}, and "new" means version ${rotation.from}.`;
+  return [
+    'Programs that block the rotation, by rule (docs/concepts/callers.md):',
+    ...(rotation.phase === 'reverting' ? indented(direction, view, 2) : []),
+    ...entries,
+  ];
 }

@@ -143,7 +143,7 @@ export function rollBack({ rotation, progress }: RotationStatus): Action<'rollBa
           </>
         )}
         All callers return to {oldOf(rotation)}, including {counted(progress.switched, 'host')} that the hub has
-        switched. Then the hub discards the new version. A program that was given the new version by hand will be
+        switched. Then the hub retires the new version. A program that was given the new version by hand will be
         rejected.
       </p>
     ),

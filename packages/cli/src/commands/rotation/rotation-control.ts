@@ -91,7 +91,7 @@ export const rollback: Verb = defineVerb<RollbackOptions>({
   run: async (context, [id = ''], options) => {
     if (options.yes !== true) await warnOfLostKey(context, id);
     await context.confirm(
-      `Roll ${id} back to its old version? This discards the new version. If you have revoked the old version in another system, requests will fail.`,
+      `Roll ${id} back to its old version? Servers will then reject the new version. If you have revoked the old version in another system, requests will fail.`,
       options,
     );
     return withBlockers(context, id, async () => {
