@@ -62,9 +62,10 @@ function removeSpareKek({ dir, kek }: HubPaths): void {
 const START_OVER =
   'To abandon the earlier hub and start over, follow docs/operations/kubernetes.md#uninstall-or-start-over.';
 
+/** Returns the request for a backup. The restore procedure in docs/operations/kubernetes.md searches the log for its words. */
 function askForBackup(chart: Chart): string {
   return [
-    `The database is empty. This pod does not create a new hub, because \`hub.restore\`, a volume or the ConfigMap ${rootMapOf(chart)} shows that a hub existed before. The pod is waiting for you to restore a backup:`,
+    `The database is empty. This pod does not create a new hub, because \`hub.restore\`, a volume or the ConfigMap ${rootMapOf(chart)} shows that a hub existed before. It waits for a backup, which you restore with:`,
     `  kubectl exec -i -n ${chart.namespace} ${chart.name}-0 -c prepare -- rollcall hub restore - < rollcall.backup`,
     START_OVER,
   ].join('\n');
