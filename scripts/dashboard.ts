@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { build, defaultClientConditions, type Plugin, type Rolldown } from 'vite';
 import { root } from './package/workspace.ts';
 
+/** The functions with which the tables of errors build their remedies. */
 const REMEDY_BUILDERS = ['wait', 'decide', 'repair', 'onHub', 'onHost', 'option'];
 
 /** Replaces Vite's code for preloading. The charts and the map need no other files, so there is nothing to preload. */

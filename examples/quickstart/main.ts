@@ -54,7 +54,7 @@ async function setUp(): Promise<void> {
 }
 
 async function switchHosts(): Promise<void> {
-  say('The daemons restart in turns. Each must stay up before the next one follows.');
+  say('The daemons restart one at a time. Each must stay up before the next restarts.');
   await typeQuietly(['rotation', 'start', 'fleet-token', '--auto']);
   await terminal.follow(['rotation', 'watch', 'fleet-token'], /observe/);
 }

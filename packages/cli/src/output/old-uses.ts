@@ -10,6 +10,13 @@ export function formatOldUses(status: RotationStatus, view: View): (readonly [st
   return [...formatUses(status, view), ...formatUsageGap(status, view), ...formatCallersBehind(status, view)];
 }
 
+/** Returns the label of the count of uses, and when counting began. A rollback counts uses of the new version. */
+function describeCount(rotation: RotationStatus['rotation']): readonly [label: string, since: string] {
+  if (isDisabling(rotation.secret)) return ['usage', 'counting began'];
+  const isRollback = ['reverting', 'withdrawing', 'rolled_back'].includes(rotation.phase);
+  return isRollback ? ['new usage', 'the rollback started'] : ['old usage', 'the rotation started'];
+}
+
 /** Lists the callers that used the old version, such as a forgotten cron job. */
 function formatUses({ rotation, oldUses, callersBehind }: RotationStatus, view: View): (readonly [string, Cell])[] {
   // The hub does not count uses of certificates.
@@ -22,10 +29,9 @@ function formatUses({ rotation, oldUses, callersBehind }: RotationStatus, view: 
   const agents = formatSources(sources.filter(isAgent), view);
   const programs = sources.filter((source) => !isAgent(source));
   const heading = agents.length === 0 ? [] : ['the agents’ own requests, such as heartbeats:'];
-  const what = isDisabling(rotation.secret) ? 'usage' : 'old usage';
+  const [what, since] = describeCount(rotation);
   if (count === 0 && oldUses.hasGap === true) return [[what, 'none recorded']];
-  if (count === 0)
-    return [[what, isDisabling(rotation.secret) ? 'none since counting began' : 'none since the rotation started']];
+  if (count === 0) return [[what, `none since ${since}`]];
   return [
     [what, `${countOf(count, 'time')}, last ${formatAge(lastAt, view.nowMs)}`],
     ...[...formatSources(programs, view), ...heading, ...agents].map((line) => ['', line] as const),

@@ -136,6 +136,13 @@ describe('the status of a rotation with services', () => {
     expect(formatSummary(accepting, view).join('\n')).not.toContain('by rule');
   });
 
+  it('says that a rollback counts the uses of the new version', () => {
+    const unused = { ...observing, oldUses: { count: 0, lastAt: null, sources: [] } };
+    const reverting = { ...unused, rotation: { ...unused.rotation, phase: 'reverting' as const } };
+    expect(formatRotation(reverting, view).join('\n')).toMatch(/new usage +none since the rollback started/);
+    expect(formatRotation(unused, view).join('\n')).toMatch(/old usage +none since the rotation started/);
+  });
+
   it('says which versions the rules mean in a rollback', () => {
     const status = { ...observing, callersBehind: [{ ...nightly, rule: 'not_switched' }] };
     const reverting = { ...status, rotation: { ...status.rotation, phase: 'reverting' as const } };

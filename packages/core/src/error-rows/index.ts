@@ -23,7 +23,7 @@ import { managedFileCommandRows, managedFileRows } from './managed-files.ts';
 import { operatorRows } from './operators.ts';
 import { pauseCommandRows, pauseRows } from './pauses.ts';
 import { poolRows } from './pools.ts';
-import { callerRows, requestRows } from './requests.ts';
+import { malformedRequestRows, requestRows } from './requests.ts';
 import { rotationRows } from './rotation.ts';
 import { runLocalRows, runRows } from './run.ts';
 import { serviceCommandRows, serviceRows } from './services.ts';
@@ -35,7 +35,7 @@ import { upgradeRows } from './upgrades.ts';
 import { valueRows } from './values.ts';
 
 type Rows = typeof requestRows &
-  typeof callerRows &
+  typeof malformedRequestRows &
   typeof commandLineRows &
   typeof valueRows &
   typeof trustRows &
@@ -73,7 +73,7 @@ type Rows = typeof requestRows &
 
 export const rows: Rows = {
   ...requestRows,
-  ...callerRows,
+  ...malformedRequestRows,
   ...commandLineRows,
   ...valueRows,
   ...trustRows,

@@ -22,7 +22,7 @@ export const requestRows = {
 
 /** Errors that only the sender of a malformed request or command sees. */
 // biome-ignore format: one row, one line
-export const callerRows = {
+export const malformedRequestRows = {
   // --- Malformed requests and commands
   unsupported_media_type: [415, 2, 'The body must be application/json.', 'Send Content-Type: application/json.'],
   report_required: [412, 1, 'The hub does not have the report with this digest.', 'Send the heartbeat again with its body.'],

@@ -57,7 +57,7 @@ export function verifyReport(
   }
   // A leg starts in the transaction that ends the previous one, so no true report stops between them.
   const lacksPass = report.legs.length < selection.legs.length && report.legs.at(-1)?.outcome !== 'running';
-  const reason = lacksPass ? 'a leg of the rotation is missing' : findDifference(saved, report);
+  const reason = lacksPass ? 'a pass of the rotation is missing' : findDifference(saved, report);
   if (reason !== undefined) throw new RollcallError('audit_report_differs', { reason });
   return { report, later: selection.legs.flat().flatMap(({ seq, action }) => (seq > lastRecord ? action : [])) };
 }

@@ -14,8 +14,8 @@ it.each<[string, Partial<Rotation>, number, boolean]>([
   ['from before the rotation', startedBefore(1), 2, false],
   ['from while the issuer created the version', startedBefore(2), 1, true],
   ['from the start of a long wait for the version', startedBefore(60), 59, false],
-  ['of the first leg, on the way back', secondPass, 60, true],
-  ['of the day before, on the way back', secondPass, 1_440, false],
+  ['from the first pass, during the second pass', secondPass, 60, true],
+  ['from the day before, during the second pass', secondPass, 1_440, false],
 ])('in the accept phase, evaluates a search %s', (_when, changes, minutes, counts) => {
   const rotation = tokenRotation('accept', { startedAtMs: NOW_MS, phaseStartedAtMs: NOW_MS, ...changes });
   const unconnected = [{ name: 'web.service', version: rotation.from, isGuess: false, isListed: true }];

@@ -308,8 +308,8 @@ function receiveNotices() {
 
 it.each([
   ['nobody if it runs again soon', true, []],
-  ['a person if it stays away', false, [{ text: expect.stringContaining('`a/web` did not become healthy') }]],
-])('a program whose host reboots in its turn calls %s', async (_what, returns, expected) => {
+  ['an operator if it stays down', false, [{ text: expect.stringContaining('`a/web` did not become healthy') }]],
+])('a program whose host reboots during its restart slot alerts %s', async (_what, returns, expected) => {
   const { sent, notify } = receiveNotices();
   for (const secret of SECRETS) await rotate(secret);
   await notify();
