@@ -20,7 +20,8 @@ interface Client {
   readonly socket: Socket;
   /** The socket on the side of the server. */
   readonly accepted: Socket;
-  isOpen: boolean;
+  /** Resolves when the client's socket has closed. */
+  readonly closed: Promise<unknown>;
 }
 
 beforeEach(async () => {
@@ -52,9 +53,9 @@ async function open(localAddress: string): Promise<Client> {
   const { port } = server.address() as AddressInfo;
   const accepted = once(server, 'connection');
   const socket = connect({ host: '127.0.0.1', port, localAddress });
-  const client: Client = { socket, accepted: (await accepted)[0] as Socket, isOpen: true };
+  const closed = new Promise((resolve) => socket.on('error', () => undefined).once('close', resolve));
+  const client: Client = { socket, accepted: (await accepted)[0] as Socket, closed };
   client.accepted.on('error', () => undefined);
-  socket.on('error', () => undefined).on('close', () => Object.assign(client, { isOpen: false }));
   clients.push(client);
   return client;
 }
@@ -65,10 +66,15 @@ async function openEach(...addresses: readonly string[]): Promise<Client[]> {
   return opened;
 }
 
-/** Which clients are still connected, after a short wait. */
-async function areOpen(...asked: readonly Client[]): Promise<readonly boolean[]> {
-  await new Promise((resolve) => setTimeout(resolve, 50));
-  return asked.map(({ isOpen }) => isOpen);
+/** Returns which clients are still connected. The server sends each client a byte, which arrives unless the socket closes. */
+function areOpen(...asked: readonly Client[]): Promise<readonly boolean[]> {
+  return Promise.all(
+    asked.map(({ socket, accepted, closed }) => {
+      const received = new Promise((resolve) => socket.once('data', resolve));
+      accepted.write('.');
+      return Promise.race([received.then(() => true), closed.then(() => false)]);
+    }),
+  );
 }
 
 const strangers = (count: number) => Array.from({ length: count }, (_, index) => `127.0.1.${index + 1}`);
