@@ -130,7 +130,8 @@ export class Call implements Watcher, Passage {
   start(): void {
     this.caller.connection.calls.add(this);
     this.exchange.onEnd(() => this.end());
-    this.#proxy.gate.enter(this);
+    // A pipelined request must not overtake one that is sent again, because its response would block the connection.
+    this.exchange.whenAnswerable(() => this.#proxy.gate.enter(this));
   }
 
   /**
@@ -138,8 +139,10 @@ export class Call implements Watcher, Passage {
    * a token and none of its versions is still accepted. `onConnect` releases the next held request.
    */
   pass(onConnect?: () => void): void {
-    this.onConnect = undefined;
-    if (onConnect !== undefined) this.#leaveQueue(onConnect);
+    this.onConnect = onConnect;
+    const wasHeld = onConnect !== undefined;
+    // HTTP/2 needs only one connection for any number of requests, so that connection can stay open.
+    if (wasHeld) this.caller.connection.closesWhenIdle = this.exchange.carrier instanceof Socket;
     const { plan, tokens, target } = this.#proxy;
     // A version may have been disabled while the request was held.
     this.versions = this.#admitted.versions.filter((version) => tokens.accepts(version));
@@ -214,20 +217,6 @@ export class Call implements Watcher, Passage {
     this.exchange.abort();
     if (connection.closesWhenIdle && connection.calls.size === 0) connection.closeUplink();
     this.#proxy.gate.leave(this);
-  }
-
-  /**
-   * Arranges when the next held request is released. Held requests leave the queue gradually, so that they do not flood
-   * a program that has just started.
-   */
-  #leaveQueue(releaseNext: () => void): void {
-    const { connection } = this.caller;
-    // HTTP/2 needs one connection for any number of requests.
-    connection.closesWhenIdle = this.exchange.carrier instanceof Socket;
-    // A pipelined request waits for the one before it, which may be a long poll. The queue must not wait for that.
-    const [first] = connection.calls;
-    if (first === this) this.onConnect = releaseNext;
-    else releaseNext();
   }
 
   #send(target: Target): void {

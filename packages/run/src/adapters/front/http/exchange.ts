@@ -42,6 +42,11 @@ export interface Exchange {
   abort(): void;
   /** Tells the caller to use another connection for its next request. */
   makeLast(): void;
+  /**
+   * Calls `listener` as soon as the response could be sent to the caller. Only a pipelined HTTP/1 request must wait,
+   * for the responses before its own. If the caller disconnects first, `listener` is never called.
+   */
+  whenAnswerable(listener: () => void): void;
   onEnd(listener: () => void): void;
 }
 

@@ -32,6 +32,15 @@ it('sends pipelined requests and their bodies in order', async () => {
   expect((await text(caller)).match(/<\d+>/g)).toEqual(['<2>', '<1000000>', '<3>', '<0>']);
 });
 
+it('repeats a pipelined request whose connection broke, even if a large response follows it', async () => {
+  const { caller, used } = await start(({ socket, url }, response) => {
+    if (used.length === 1) socket.destroy();
+    else response.end(`<${url}>${'x'.repeat(1_000_000)}`);
+  });
+  caller.write(request('GET /1') + request('GET /2', LAST));
+  expect((await text(caller)).match(/<.*?>/g)).toEqual(['</1>', '</2>']);
+}, 10_000);
+
 it('reuses a connection, and closes it when it is idle', async () => {
   const { caller, used } = await start((_, response) => response.end());
   caller.write(request('GET /') + request('GET /'));

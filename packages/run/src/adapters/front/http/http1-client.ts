@@ -22,8 +22,8 @@ export interface Http1Request extends ResponseListener {
   readonly isLast: boolean;
   /** Called when the request has a connection. */
   onStart(): void;
-  /** Called when the response is complete. The next request waits until this calls `proceed`. */
-  onEnd(trailers: string[], proceed: () => void): void;
+  /** Called when the response is complete. */
+  onEnd(trailers: string[]): void;
   /** The code is `ECONNRESET` if the program closes the connection too early, and `HPE_…` for a malformed response. */
   onFailure(code: string | undefined): void;
 }
@@ -45,7 +45,7 @@ export class Http1Client {
   readonly #headBytes: number;
   readonly #queue: Http1Request[] = [];
   #running: Running | undefined;
-  /** The queue waits for `proceed`, or for the event loop. */
+  /** The queue waits for the event loop. */
   #isWaiting = false;
   #isClosing = false;
   #socket: Socket | undefined;
@@ -187,16 +187,10 @@ export class Http1Client {
     // this one, so the connection cannot be reused.
     const isSent = unsentBytes === 0 && this.#socket?.writable === true && this.#socket.writableLength === 0;
     this.#finish(running, isSent && reader.isReusable && !request.isLast);
-    this.#isWaiting = true;
-    const proceed = (): void => {
-      this.#isWaiting = false;
-      this.#advance();
-    };
     try {
-      request.onEnd(reader.trailers, proceed);
+      request.onEnd(reader.trailers);
     } catch (error) {
       request.onFailure((error as NodeJS.ErrnoException).code);
-      proceed();
     }
     this.#advance();
   }

@@ -34,9 +34,6 @@ export interface Forwarding {
   passEnd: (() => void) | undefined;
 }
 
-/** A pipelined request waits while more than this many bytes of the previous response are in memory. */
-const BACKLOG_BYTES = 65_536;
-
 /** Forwards an ordinary request through `Http1Client`, and passes the response to the caller's `Reply`. */
 export class PlainForward implements Http1Request {
   readonly method: string;
@@ -95,11 +92,8 @@ export class PlainForward implements Http1Request {
     });
   }
 
-  onEnd(trailers: string[], proceed: () => void): void {
-    const { reply, response } = this.#forwarding;
-    reply.end(trailers);
-    if (response.writableLength > BACKLOG_BYTES) response.once('close', proceed);
-    else proceed();
+  onEnd(trailers: string[]): void {
+    this.#forwarding.reply.end(trailers);
   }
 
   onFailure(code: string | undefined): void {

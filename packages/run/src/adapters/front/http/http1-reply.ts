@@ -32,10 +32,7 @@ export class Reply {
     this.#echo = echo;
   }
 
-  /**
-   * Sends an informational response, with a status below 200. It is dropped for a pipelined request, which has no
-   * socket yet, and for an HTTP/1.0 caller unless the status is 101.
-   */
+  /** Sends an informational response, with a status below 200. An HTTP/1.0 caller receives only the status 101. */
   inform(status: number, raw: readonly string[], message: string = STATUS_CODES[status] ?? ''): void {
     const { req, socket } = this.#response;
     const lines = pairsOf(status === 101 ? raw : endToEnd(raw)).map(([name, value]) => `${name}: ${value}\r\n`);

@@ -116,6 +116,11 @@ export class Http1Exchange implements Exchange, Answering {
     this.response.shouldKeepAlive = false;
   }
 
+  whenAnswerable(listener: () => void): void {
+    if (this.response.socket === null) this.response.once('socket', listener);
+    else listener();
+  }
+
   onEnd(listener: () => void): void {
     this.response.on('close', listener);
   }

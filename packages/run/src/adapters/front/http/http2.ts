@@ -156,6 +156,10 @@ export class Http2Exchange implements Exchange {
     this.carrier.close();
   }
 
+  whenAnswerable(listener: () => void): void {
+    listener();
+  }
+
   onEnd(listener: () => void): void {
     this.#onEnd = listener;
     // A stream with unread data reports only `aborted`.
