@@ -8,6 +8,7 @@ import type { Readable } from 'node:stream';
 import type { Address } from '../../../plan.ts';
 import { type ResponseListener, ResponseReader } from '../../../proxy/response-reader.ts';
 import { dialReading } from '../../system/dial.ts';
+import { readBeforeFailing, wasReset } from './early-response.ts';
 
 /**
  * A request, with the callbacks for its response. The chunks passed to `onData` are valid only during that call. If a
@@ -141,7 +142,7 @@ export class Http1Client {
     const { tls } = this.#to;
     const read = (bytes: Buffer): void => void (this.#socket === socket && this.#read(bytes));
     const socket: Socket = tls?.connect('http/1.1').on('data', read) ?? dialReading(this.#to, read);
-    this.#socket = socket
+    this.#socket = readBeforeFailing(socket)
       .setNoDelay()
       .on(
         tls === undefined ? 'connect' : 'secureConnect',
@@ -176,7 +177,7 @@ export class Http1Client {
   }
 
   #readEnd(): void {
-    this.#running?.reader.readEnd();
+    if (!wasReset(this.#socket)) this.#running?.reader.readEnd();
     if (this.#running?.reader.isComplete) this.#complete(this.#running);
     else this.#fail('ECONNRESET');
   }

@@ -10,6 +10,7 @@ import { hostOf } from '../../../plan.ts';
 import { isWritable, pairsOf, requestTrailers } from '../../../proxy/headers.ts';
 import { formatHead } from '../../../proxy/request-head.ts';
 import { dialHttp } from '../../system/dial.ts';
+import { readBeforeFailing, wasReset } from './early-response.ts';
 import type { Watcher } from './exchange.ts';
 import { filtering } from './filter-stream.ts';
 import type { Http1Request } from './http1-client.ts';
@@ -110,7 +111,8 @@ export function forwardExactly(forwarding: Forwarding): void {
   const { onConnect } = watcher;
   const outgoing = send({
     // With `Expect`, Node writes the head in the socket's encoding.
-    createConnection: () => dialHttp(uplink.to, 'http/1.1').setNoDelay().setDefaultEncoding('latin1'),
+    createConnection: () =>
+      readBeforeFailing(dialHttp(uplink.to, 'http/1.1')).setNoDelay().setDefaultEncoding('latin1'),
     method: request.method,
     path: sent.url,
     headers: headersOf(forwarding),
@@ -152,7 +154,8 @@ function headersOf({ request, head, sent, uplink }: Forwarding): string[] {
 }
 
 function passResponse({ response, reply, watcher }: Forwarding, answer: IncomingMessage): void {
-  const { statusCode = 502, statusMessage = '', rawHeaders, headers } = answer;
+  const { statusCode = 502, statusMessage = '', rawHeaders, headers, socket } = answer;
+  const hasLength = headers['content-length'] !== undefined || headers['transfer-encoding'] !== undefined;
   const hasTwoLengths = headers['content-length'] && headers['transfer-encoding'];
   try {
     if (statusCode < 200 || hasTwoLengths || !isWritable([...rawHeaders, 'reason', statusMessage]))
@@ -166,7 +169,11 @@ function passResponse({ response, reply, watcher }: Forwarding, answer: Incoming
   answer.on('error', () => breakOff(response));
   response.on('drain', () => answer.resume());
   answer.on('data', (chunk: Buffer) => reply.write(chunk) || answer.pause());
-  answer.once('end', () => (isWritable(answer.rawTrailers) ? reply.end(answer.rawTrailers) : breakOff(response)));
+  answer.once('end', () => {
+    const isCutOff = !hasLength && wasReset(socket);
+    if (isCutOff || !isWritable(answer.rawTrailers)) breakOff(response);
+    else reply.end(answer.rawTrailers);
+  });
 }
 
 /** Connects the caller's socket to the program's after a successful upgrade, such as to a WebSocket. */

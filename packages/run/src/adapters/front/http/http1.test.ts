@@ -234,3 +234,38 @@ it.each([
     expect((await text(socket)).match(/200 OK/g)).toHaveLength(2);
   }
 });
+
+describe.each([
+  [CHUNKED, '1e8480\r\n'],
+  ['Content-Length: 2000000', ''],
+])('if the daemon resets its connection during an upload with %s', (framing, first) => {
+  /** Returns everything that the caller receives. */
+  async function upload(answer: string): Promise<string> {
+    const { proxied } = await standBefore(
+      createServer(({ socket, url }) => {
+        if (url === '/ready') return void socket.end(OK);
+        // The front then has more of the body to send before it reads the response.
+        caller.write(LARGE);
+        socket.write(answer);
+        socket.resetAndDestroy();
+      }),
+    );
+    let got = '';
+    const caller = sendRaw(proxied[0], 'PUT / HTTP/1.1', ['Host: a', framing], first + LARGE);
+    caller.on('error', () => undefined).on('data', (chunk) => (got += String(chunk)));
+    await new Promise((resolve) => caller.once('close', resolve));
+    return got;
+  }
+
+  it('the caller receives the response that the daemon has sent', async () => {
+    expect(await upload(`${head('413 Too Large', 'Content-Length: 2', CLOSE)}no`)).toMatch(/^HTTP\/1.1 413 .*no$/s);
+  });
+
+  it('the caller receives 502 if the daemon has sent no response', async () => {
+    expect(await upload('')).toMatch(/^HTTP\/1.1 502 /);
+  });
+
+  it('a response without a length stays incomplete', async () => {
+    expect(await upload(`${head('200 OK')}part`)).toMatch(/^HTTP\/1.1 200 .*part\r\n$/s);
+  });
+});
