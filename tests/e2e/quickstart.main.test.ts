@@ -10,7 +10,7 @@ import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { join } from 'node:path';
 import { version } from '@rollcall/protocol';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { root } from './harness/child.ts';
 import { forThreeWebHosts, importAsToken, onLoopback, readFirstSteps } from './harness/first-steps.ts';
 import { freePort } from './harness/fleet.ts';
@@ -57,6 +57,9 @@ it('rotates the token of daemons in Python and Perl, and finds the forgotten job
     { mode: 0o755 },
   );
   writeFileSync(cronFile, `NODE_TOKEN=${OLD_TOKEN} ./nightly-report\n`);
+  // All four agents scan this test's process tree, and would each report the job if it ran during their scan. So the
+  // job runs as an orphan, outside that tree, and `cat` waits for it.
+  const runOldJob = `(sh ${cronFile} &) | cat`;
 
   await run(onLoopback(step('hub init'), await freePort()));
   await run(forThreeWebHosts(step('host join-token')));
@@ -81,20 +84,17 @@ it('rotates the token of daemons in Python and Perl, and finds the forgotten job
   );
   const watched = (): string => readFileSync(join(dir, 'watched'), 'utf8');
   for (const job of [/cron\.d\/nightly-report/, /nightly-report\/1\s+at\s+127\.0\.0\.23/])
-    await expect.poll(() => run(`sh ${cronFile}`).then(watched), { timeout: 120_000, interval: 1_000 }).toMatch(job);
+    await expect.poll(() => run(runOldJob).then(watched), { timeout: 120_000, interval: 1_000 }).toMatch(job);
   expect([...shell.printed, watched()].filter((output) => /verifier|blocker/i.test(output))).toEqual([]);
   const [typed, ...shown] = /^```text\n\$ (.*?)^```/ms.exec(readme)?.[1]?.split('\n') ?? [];
   expect(typed).toBe(step('rotation status'));
-  const findUnprinted = async (): Promise<string[]> => {
-    const status = await run(`sh ${cronFile}; ${typed}`);
+  const parts = shown.join('\n').split('…').map(flatten);
+  const expectStatusOfReadme = async (): Promise<void> => {
+    const status = await run(`${runOldJob}; ${typed}`);
     const printed = flatten(status.replaceAll(`${dir}/web-3.home`, '/etc'));
-    return shown
-      .join('\n')
-      .split('…')
-      .map(flatten)
-      .filter((part) => !printed.includes(part));
+    for (const part of parts) expect(printed).toContain(part);
   };
-  await expect.poll(findUnprinted, { timeout: 60_000, interval: 1_000 }).toEqual([]);
+  await vi.waitFor(expectStatusOfReadme, { timeout: 60_000, interval: 1_000 });
   await run(step('rotation advance'), 3);
 
   await run(`${step('service connect /').replace('/etc', `${dir}/web-3.home`)} --state web-3 --yes`);
