@@ -224,10 +224,11 @@ export class RestartChecks implements Omit<Observer, 'onExit'> {
     const { startedAtMs, arrival } = this.#of(instance);
     if (startedAtMs === undefined || arrival?.heardAtMs !== undefined) return undefined;
     const missedSinceMs = (peer: Instance): number => this.#of(peer).missedSinceMs ?? Number.POSITIVE_INFINITY;
-    // Pick the instance that went missing last, because the hub keeps those that have been missing the longest.
+    const hasFailed = (peer: Instance): boolean => this.#of(peer).failure?.heardAtMs !== undefined;
+    // The hub keeps failed restarts first, and then the instances that have been missing the longest.
     return this.#peersOf(instance)
       .filter((peer) => peer.host === instance.host && missedSinceMs(peer) <= startedAtMs)
-      .toSorted((a, b) => missedSinceMs(a) - missedSinceMs(b))
+      .toSorted((a, b) => Number(hasFailed(b)) - Number(hasFailed(a)) || missedSinceMs(a) - missedSinceMs(b))
       .at(-1);
   }
 

@@ -31,6 +31,8 @@ it.each([
   ['takes no sibling for a replacement', ['a:up b:up', 'b:up', 'b:up'], 'b:up a:crashed'],
   ['takes no sibling that was starting for a replacement', ['a:restarting b:starting', 'b:up'], 'b:up a:lost'],
   ['does not when that sibling stays up later', ['a:up b:starting', 'b:starting', 'b:starting', 'b:up'], 'b:up a:crashed'],
+  ['keeps a failed restart when a crashed sibling is replaced', ['a:up b:up', 'b:up', 'c:starting b:restarting', 'c:starting', 'c:up'], 'c:up b:lost'],
+  ['forgets that failed restart when both are replaced', ['a:up b:up', 'b:restarting', '', 'c:up', 'c:up d:up'], 'c:up d:up'],
   ['keeps one whose agent was shut down first', ['a:up', 'a:up -a', 'a:up -a', ''], 'a:stopped'],
   ['keeps one that was shut down before its agent', ['a:up', 'a:stopped -a', '-a', ''], 'a:stopped'],
   ['learns of a shutdown after the boot', ['a:restarting', '-a', ''], 'a:stopped'],

@@ -38,9 +38,12 @@ export type ProgramState = (typeof programStates)[number];
 export const handovers = ['closes', 'holds', 'overlaps'] as const;
 export type Handover = (typeof handovers)[number];
 
+/** The states of a program that is no longer running, with the most serious one first. */
+const ENDED_STATES: readonly ProgramState[] = ['lost', 'crashed', 'stopped'];
+
 /** Returns whether a program in this state is no longer running. */
 export function hasEnded(state: ProgramState): boolean {
-  return state === 'stopped' || state === 'crashed' || state === 'lost';
+  return ENDED_STATES.includes(state);
 }
 
 /**
@@ -154,8 +157,8 @@ export function followPrograms<P extends Program>(
     if (ended.has(last.id) || !hasEnded(now.state) || isRetired(last.id)) continue;
     ended.set(last.id, last.endedAtMs === undefined ? { ...now, isBehind: false, endedAtMs: nowMs } : last);
   }
-  // If a program crashes after the boot, report the crash instead of the program that was shut down.
-  const rank = ({ state }: P): number => Number(state === 'stopped');
+  // A new program may replace any of the missing ones, so keep the most serious state.
+  const rank = ({ state }: P): number => ENDED_STATES.indexOf(state);
   const worstFirst = [...ended.values()].sort((a, b) => rank(a) - rank(b) || (a.endedAtMs ?? 0) - (b.endedAtMs ?? 0));
   const missed = [...Map.groupBy(worstFirst, ({ service }) => service)].flatMap(([service, all]) => {
     const count = (programs: readonly P[]): number => programs.filter((one) => one.service === service).length;
