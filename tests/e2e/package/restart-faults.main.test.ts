@@ -93,6 +93,37 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 1_200_000, conc
     expect([program.listStarts(), tied.listStarts().length]).toEqual([['new', 'old', 'new'], 3]);
   });
 
+  describe('with a tied unit that keeps crashing', () => {
+    /** Resolves once the restart and its rollback have failed, and systemd waits to start the tied unit again. */
+    async function blockRotation(name: string) {
+      const program = await createProgram(name);
+      const options = { service: ['Restart=always'], tiedService: ['Restart=always', 'RestartSec=10'] };
+      const tied = await connectGroup(program, 'BindsTo', '', options);
+      const repair = tied.inject('crashes-at-start');
+      await program.secret.rotate();
+      await expectBlocked(program, /run_tied_unit_down/);
+      await sleep(WATCH_MS);
+      await web1.waitForOutput(`systemctl show -P SubState ${tied.name}`, /auto-restart/);
+      return { program, tied, repair };
+    }
+
+    it('starts that unit again after a crash of the main unit has canceled its automatic restart', async () => {
+      const { program, tied, repair } = await blockRotation('bound');
+      await web1.run('systemctl kill --signal=KILL bound');
+      await web1.waitForOutput(`systemctl show -P ActiveState ${tied.name}`, /^inactive/);
+      repair();
+      await expectRotated(program);
+      expect(await tied.request('/has')).toBe('200');
+    });
+
+    it('continues without that unit if an operator stops it', async () => {
+      const { program, tied } = await blockRotation('unbound');
+      await web1.run(`systemctl stop ${tied.name}`);
+      await expectRotated(program);
+      expect(await web1.run(`systemctl show -P ActiveState ${tied.name}`)).toBe('inactive');
+    });
+  });
+
   it('with restart_unit blocks the rotation while a tied unit is down, and does not keep restarting', async () => {
     const program = await createProgram('configured');
     const { name, file, secret } = program;

@@ -76,6 +76,16 @@ describe('a tied unit', () => {
     expect([host.pass(600, { wanted: 1 }), host.memory.state.name]).toEqual(['', 'idle']);
   });
 
+  it('stays in the group if the exit of the main unit cancels its automatic restart', () => {
+    const host = hostWith({ isProxyBroken: true }).withProxy();
+    host.pass(40, { wanted: 2 });
+    host.app.state = 'failed';
+    Object.assign(host.proxy ?? {}, { state: 'inactive', wasStopped: true });
+    host.isProxyBroken = false;
+    host.pass(300);
+    expect([host.loaded, host.proxy?.state, host.memory.state.name]).toEqual([2, 'running', 'idle']);
+  });
+
   it("stays in the group if systemd refuses its start after the agent's own reset", () => {
     const host = hostWith({ isProxyBroken: true }).withProxy();
     host.pass(40, { wanted: 2 });

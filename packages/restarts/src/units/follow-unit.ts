@@ -60,7 +60,7 @@ const HOUR_MS = 3_600_000;
 
 /** Returns the updated memory of a unit after one observation, and what the agent must do next. Jobs never restart. */
 export function followUnit(last: UnitMemory, input: UnitInput): UnitStep {
-  const tracked = trackGroup(forgetOldRestarts(last, trackRun(last, input), input), input);
+  const tracked = trackGroup(last, forgetOldRestarts(last, trackRun(last, input), input), input);
   const memory = trackTrials(tracked, input.trials);
   if (input.facts.isJob) return { memory: { ...NEW_UNIT, seen: memory.seen, run: memory.run } };
   const canceled = cancel(memory.state);

@@ -9,8 +9,9 @@ import type { UnitInput } from './unit-observation.ts';
 /**
  * Returns the memory with the state of each tied unit. The group gains the units that start before a request, and after a
  * failure loses those that an operator gives up. Once the last member that was down is up or gone, a retry is due.
+ * `last` is the memory from the previous observation, and `memory` already contains the current run.
  */
-export function trackGroup(memory: UnitMemory, input: UnitInput): UnitMemory {
+export function trackGroup(last: UnitMemory, memory: UnitMemory, input: UnitInput): UnitMemory {
   const { state } = memory;
   const baseline = baselineOf(state);
   if (baseline === undefined) return memory.tiedStates === undefined ? memory : { ...memory, tiedStates: undefined };
@@ -23,7 +24,7 @@ export function trackGroup(memory: UnitMemory, input: UnitInput): UnitMemory {
     return { ...next, state: { ...state, attempt } as UnitState };
   }
   if (state.name !== 'failed' || baseline.tied === undefined) return next;
-  const kept = Object.entries(baseline.tied).filter(([unit, expected]) => !isGivenUp(unit, expected, memory, input));
+  const kept = Object.entries(baseline.tied).filter(([unit, expected]) => !isGivenUp(unit, expected, last, input));
   const failed = { ...state, baseline: { ...baseline, tied: Object.fromEntries(kept) } };
   const isRepaired = listTiedUnitsDown(memory).length > 0 && listTiedUnitsDown({ ...next, state: failed }).length === 0;
   // The main unit may need no restart at all, which shows once it has stayed up.
@@ -65,6 +66,8 @@ function stateOf(
   expected: Activity | undefined,
   { startTimeoutMs }: UnitInput,
 ): Status['state'] {
+  // The queued job may be a stop by systemd, which must not look like an operator's reset once it has run.
+  if (facts.state === 'failed' && facts.isQueued) return 'stopping';
   if (facts.state !== 'running') return facts.state;
   const hasStayedUp = facts.runningForMs >= unitTimings(startTimeoutMs).stayUpMs;
   return hasStayedUp && findMissingActivity(expected ?? NO_ACTIVITY, activity) === undefined ? 'running' : 'starting';
@@ -73,7 +76,7 @@ function stateOf(
 /**
  * Returns whether an operator has stopped, reset, masked or deleted a tied unit since the last observation, or whether it is a
  * task that has finished. The journal alone cannot tell: systemd records no stop of a failed unit, and itself stops a unit with
- * `BindsTo` when the main unit exits.
+ * `BindsTo` when the main unit exits. The memory is that of the previous observation.
  */
 function isGivenUp(unit: string, expected: Activity, { tiedStates, run }: UnitMemory, input: UnitInput): boolean {
   const { tied, facts: main, startTimeoutMs } = input;
@@ -81,8 +84,11 @@ function isGivenUp(unit: string, expected: Activity, { tiedStates, run }: UnitMe
   if (program === undefined) return true;
   const last = tiedStates?.[unit] ?? 'inactive';
   if (program.facts.state !== 'inactive' || program.facts.isQueued || last === 'inactive') return false;
-  if (last === 'failed') return true;
-  const isMainSteady = run?.hasStayedUp === true && main.state === 'running' && !main.isQueued;
+  const isMainUp = main.state === 'starting' || main.state === 'running';
+  const hasMainExited = run !== undefined && !(isMainUp && main.invocation === run.invocation);
+  // `failed` includes the pause before an automatic restart, which systemd cancels when the main unit exits.
+  if (last === 'failed') return !hasMainExited;
+  const isMainSteady = run?.hasStayedUp === true && !hasMainExited && !main.isQueued;
   // A daemon that exits with status 0 is inactive too.
   return isMainSteady && testTiedUnit(undefined, expected, program, unitTimings(startTimeoutMs)).is === 'stopped';
 }

@@ -12,18 +12,20 @@ export async function connectUnit(program: Program, flags = '', options: UnitOpt
 
 /**
  * Does the same, but first starts a unit that has `dependency`, such as `Requires`, on the program. Expects that the
- * command's plan lists that unit, and returns it. Rollcall does not know its token.
+ * command's plan lists that unit, and returns it. Rollcall does not know its token. `tiedService` contains further
+ * lines for its section `[Service]`.
  */
 export async function connectGroup(
   program: Program,
   dependency: string,
   flags = '',
-  options: UnitOptions = {},
+  options: UnitOptions & { readonly tiedService?: readonly string[] } = {},
 ): Promise<Program> {
   const { host, name } = program;
   const tied = new Program(host, new Secret(host, `${name}-tied`));
   await startUnit(program, options);
-  await startUnit(tied, { unit: [`${dependency}=${name}.service`, `After=${name}.service`] });
+  const unit = [`${dependency}=${name}.service`, `After=${name}.service`];
+  await startUnit(tied, { unit, service: options.tiedService ?? [] });
   expect(await connect(program, flags)).toContain(`${tied.name}.service`);
   await tied.waitUntilServing('old');
   tied.reset(tied.oldToken);
