@@ -336,7 +336,7 @@ const withRestarts: MustOccur = {
 };
 
 const withUnits: MustOccur = {
-  minSeeds: 60,
+  minSeeds: 300,
   events: [
     'all units use the current versions',
     ...['planned: done', 'planned: rolled_back', 'leak: done'].map((end) => `units, ${end}`),

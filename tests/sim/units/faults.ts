@@ -16,6 +16,9 @@ interface Fault {
   readonly inject: (site: UnitSite, instance: Instance, lastsMs: number) => void;
 }
 
+/** Longer than any run. */
+const DAY_MS = 86_400_000;
+
 /** Whether the agent manages the instance's file and restarts its unit. That is so if the service uses any secret. */
 const isConnected = ({ service }: Instance): boolean => service.secrets.length > 0;
 /** Whether the faults of a reload apply to the instance, which requires a front with `--listen`. */
@@ -99,16 +102,33 @@ export type FaultName = keyof typeof faults;
 export const faultNames = Object.keys(faults) as readonly FaultName[];
 
 /**
- * Injects the named fault, or by default a random fault that applies to the instance. A fault that lasts receives a
- * random duration. Does nothing once the faults have stopped.
+ * Injects the named fault, or by default a random fault that applies to the instance. A fault that lasts is repaired
+ * after `lastsMs`, which is random by default. Does nothing once the faults have stopped.
  */
-export function injectFault(site: UnitSite, instance: Instance, name: FaultName = drawFault(site, instance)): void {
+export function injectFault(
+  site: UnitSite,
+  instance: Instance,
+  name: FaultName = drawFault(site, instance),
+  lastsMs: number = drawDuration(site),
+): void {
   const { world } = site;
   if (world.faultsStopped) return;
-  const lastsMs = world.dice.between(2_000, world.dice.pick([30_000, 100_000, 200_000]));
   world.record(`fault: ${name} (${instance.name}, ${lastsMs} ms)`);
   world.coverage.note(`fault: ${name}`);
   faults[name].inject(site, instance, lastsMs);
+}
+
+/**
+ * Injects each fault of a reload or a drain command in half of the runs to which it applies, until
+ * `repairPrograms`. Such a fault has an effect only if it exists before Rollcall acts on the unit, which is rare for a
+ * fault at a random time.
+ */
+export function injectLatentFaults(site: UnitSite): void {
+  const { dice } = site.world;
+  for (const name of ['an edit breaks the reload', 'a drain command misbehaves'] as const) {
+    const candidates = site.instances.filter(faults[name].appliesTo);
+    if (candidates.length > 0 && dice.chance(0.5)) injectFault(site, dice.pick(candidates), name, DAY_MS);
+  }
 }
 
 /**
@@ -118,6 +138,10 @@ export function injectFault(site: UnitSite, instance: Instance, name: FaultName 
 export function repairPrograms({ instances }: UnitSite): void {
   for (const instance of instances)
     Object.assign(instance, { defect: undefined, hasBrokenEdit: false, ignoresReload: false, drainFault: undefined });
+}
+
+function drawDuration({ world: { dice } }: UnitSite): number {
+  return dice.between(2_000, dice.pick([30_000, 100_000, 200_000]));
 }
 
 function drawFault({ world }: UnitSite, instance: Instance): FaultName {

@@ -2,7 +2,7 @@ import { it } from 'vitest';
 import { expectBugToBeCaught, expectScenarioToPass, TIMEOUT } from '../simulate.fixture.ts';
 
 it('restarts connected units within their budget, and loses no request behind a front', TIMEOUT, () => {
-  expectScenarioToPass('units', { sweep: 60 });
+  expectScenarioToPass('units', { sweep: 300 });
 });
 
 it('catches a health test that ignores tied units', TIMEOUT, () => {

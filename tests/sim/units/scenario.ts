@@ -19,12 +19,12 @@ import { playCues } from '../scripts/play.ts';
 import { type Script, withScript } from '../scripts/script.ts';
 import { TokenWorld } from '../token-world.ts';
 import { World } from '../world.ts';
-import { injectFault, repairPrograms } from './faults.ts';
+import { injectFault, injectLatentFaults, repairPrograms } from './faults.ts';
 import type { Instance } from './instance.ts';
 import { acceptRevertedFiles, isRotating, repairUnits, rotateOrRollBack } from './operator.ts';
 import { UnitSite } from './site.ts';
 
-/** The length of the period with faults, including the time that a script takes. */
+/** The length of the period with faults, including the time that a script takes. A leak can double it. */
 const FAULTY_MS = 200_000;
 /**
  * The time allowed for convergence. The agent retries a restart after 1, 4 and 16 minutes, and no operator speeds that
@@ -101,8 +101,20 @@ async function rotateWithFaults(site: UnitSite, untilMs: number): Promise<void> 
   every(world, 60_000, 'the operator accepts items', () => acceptRevertedFiles(site));
   every(world, 120_000, 'the operator repairs units', () => repairUnits(site));
   attractFaults(site, dice.pick([0.3, 0.6, 1]));
+  injectLatentFaults(site);
   rotateOrRollBack(site);
   while (scheduler.nowMs < untilMs) await step(world, untilMs);
+  // Otherwise the repairs would nearly always come before the deadline of a leak.
+  const lastMs = untilMs + FAULTY_MS;
+  while (scheduler.nowMs < lastMs && usesLeakedVersion(site)) await step(world, lastMs);
+}
+
+/** Whether a program still uses a version that has leaked. */
+function usesLeakedVersion({ world, instances }: UnitSite): boolean {
+  return [...world.snapshot.tokenRotations.values()].some(
+    ({ secret, reason, from_version: leaked }) =>
+      reason === 'leak' && instances.some(({ unit }) => unit.process?.versions.get(secret) === leaked),
+  );
 }
 
 /**
