@@ -131,6 +131,11 @@ export function everyCallerSwitched(rotation: Rotation, { participants }: Observ
   const version = stayingVersion(rotation);
   // Declared callers send no heartbeats. The next phase finds them by the evidence of verifiers.
   const hasCaller = participants.some(({ sends, kind }) => sends || kind === 'caller');
+  let awaitedHosts: ReadonlySet<string> | undefined;
+  const isAwaited = (host: string): boolean => {
+    awaitedHosts ??= listAwaitedHosts(participants);
+    return awaitedHosts.has(host);
+  };
   return {
     appliesTo: ({ sends }) => sends,
     findMissing: (participant) => {
@@ -140,7 +145,9 @@ export function everyCallerSwitched(rotation: Rotation, { participants }: Observ
       const isAssigned = participant.switched === (version === rotation.to);
       if (!isAssigned) return reasonOf(participant, { code: 'switch_pending' });
       const restart =
-        rotation.phase === 'switch' && rotation.terms.deadlineMs === null && findRestart(rotation, participant);
+        rotation.phase === 'switch' &&
+        rotation.terms.deadlineMs === null &&
+        findRestart(rotation, participant, isAwaited);
       if (restart) return reasonOf(participant, restart);
       return participant.provenVersion === version ? null : reasonOf(participant, { code: 'version_unused', version });
     },
@@ -151,15 +158,23 @@ export function everyCallerSwitched(rotation: Rotation, { participants }: Observ
 /**
  * Returns the blocker for a program on the host that has not restarted yet, if any. Such a program still sends the old
  * version, and the next phase would mistake it for a forgotten caller. A failed restart or a paused program is reported
- * first, because it explains why no further hosts switch.
+ * first, because it explains why no further hosts switch. So is any fault of a program's file while other hosts wait for
+ * this host, because the program keeps its restart slot until the file is repaired.
  */
-function findRestart({ excluded }: Rotation, { id, tokenFiles }: Participant): Reason | undefined {
+function findRestart(
+  { excluded }: Rotation,
+  { id, tokenFiles }: Participant,
+  isAwaited: (host: string) => boolean,
+): Reason | undefined {
   const code = 'token_file_not_reloaded';
+  const keepsOthersWaiting = ({ problem, programs = [] }: TokenFileState): boolean =>
+    problem !== null && problem !== WAITING && programs.length > 0 && needsFix({ code, problem }) && isAwaited(id);
   const failed = tokenFiles?.find(
     (file) =>
       (isStartFailure(file.problem) ||
         ['rollout_failed', 'service_paused'].includes(file.problem ?? '') ||
-        cannotRestart(file)) &&
+        cannotRestart(file) ||
+        keepsOthersWaiting(file)) &&
       !excluded.includes(serviceId(id, file.name)),
   );
   if (failed?.problem)
@@ -177,6 +192,12 @@ function findRestart({ excluded }: Rotation, { id, tokenFiles }: Participant): R
 }
 
 const WAITING = 'token_file_restart_waiting';
+
+/** Returns the hosts for whose restart slot a program is waiting. A host whose instance is down has its own blocker. */
+function listAwaitedHosts(participants: readonly Participant[]): Set<string> {
+  const files = participants.flatMap(({ tokenFiles }) => tokenFiles ?? []);
+  return new Set(files.flatMap(({ waitsFor, downService }) => (downService === undefined && waitsFor) || []));
+}
 
 /** Returns whether a unit may still need its restart, and the agent cannot observe it or has found an obstacle. */
 function cannotRestart({ problem, restartsAtSwitch, programs = [] }: TokenFileState): boolean {

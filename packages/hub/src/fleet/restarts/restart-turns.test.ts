@@ -37,6 +37,8 @@ interface Machine {
   /** A command on it wants to restart a unit. */
   asks?: { service?: string; budget?: string } | undefined;
   waitsFor?: string | undefined;
+  /** Another tool keeps reverting its files. */
+  isReverted?: boolean;
 }
 
 let hub: TestHub;
@@ -76,6 +78,7 @@ async function beat(machine: Machine): Promise<void> {
       },
       state: isBehind ? ('unreloaded' as const) : ('reloaded' as const),
       ...(isBehind && own.state === 'up' && { problem: 'token_file_restart_waiting' }),
+      ...(machine.isReverted && { state: 'drifted' as const, problem: 'managed_file_reverted' }),
       programs: [...(program === undefined ? [] : [own]), ...(secret === 'queue' ? listProxy(machine) : [])],
     };
   });
@@ -207,6 +210,18 @@ it('keeps the budget for a secret that becomes due during a restart', async () =
   expect(await blockers('queue')).toContainEqual(
     expect.objectContaining({ who: 'a', code: 'restart_waiting', waitsFor: 'b' }),
   );
+});
+
+it('reports the fault that keeps a restarted program from releasing its slot', async () => {
+  const [a] = machines;
+  await rotate('db');
+  await settle();
+  Object.assign(a, { versions: sendsOf(a), isReverted: true });
+  await settle(10_000);
+  expect(await blockers()).toContainEqual(expect.objectContaining({ code: 'restart_waiting', waitsFor: 'a' }));
+  expect(await blockers()).toContainEqual(expect.objectContaining({ who: 'a', problem: 'managed_file_reverted' }));
+  a.isReverted = false;
+  expect(await restartAll()).toEqual(['b', 'c']);
 });
 
 it('keeps the turn of a suspended host, whose program may be down, until that host is excluded', async () => {
