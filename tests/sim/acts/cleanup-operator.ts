@@ -3,6 +3,7 @@
 import { utf8 } from '@rollcall/core/bytes';
 import { SecretBytes } from '@rollcall/core/keys';
 import { limits } from '@rollcall/core/limits';
+import { shortestDeadlineMs } from '@rollcall/core/rotation';
 import { acceptTime, endEnabledVersion, type Hub, showSecret } from '@rollcall/hub/parts';
 import type { SecretRow } from '@rollcall/protocol';
 import type { RotationRow } from '../machines/store-snapshot.ts';
@@ -80,7 +81,8 @@ function nextCommand(world: World, hub: Hub, { secret, running, shown, mayAdopt 
   });
   if (ahead.length > 0 && mayAdopt) return { name: ADOPT, run: (asked) => adoptFromOneOf(world, asked, secret, ahead) };
   if (running === undefined) {
-    if (mayAdopt || (ahead.length === 0 && !hasLostRotation(world, secret))) return undefined;
+    if (mayAdopt) return undefined;
+    if (ahead.length === 0 && !hasLostRotation(world, secret)) return replaceRefused(world, hub, secret);
     const enabled = enabledOf(world.snapshot, secret);
     if (enabled !== undefined)
       return { name: 'token disable', run: (asked) => endEnabledVersion(asked, secret, enabled.version, operator) };
@@ -106,6 +108,28 @@ function nextCommand(world: World, hub: Hub, { secret, running, shown, mayAdopt 
   return { name: 'token rotation advance', run: (asked) => rotations.advance(asked, secret, undefined, operator) };
 }
 
+/**
+ * Returns the rotation after a leak that the hub asks for if it refuses a secret's current version. That happens when a
+ * restore has lost the rotation of a leak before any host had switched, and the leak's deadline has passed.
+ */
+function replaceRefused(world: World, hub: Hub, secret: string): Command | undefined {
+  const current = world.snapshot.currentTokens.get(secret);
+  if (current === undefined || !isRefused(world, hub, secret, current)) return undefined;
+  const leadMs = shortestDeadlineMs(world.knobs.heartbeatMs) + DEADLINE_SLACK_MS;
+  return {
+    name: 'token rotation start',
+    run: (asked) =>
+      rotations.startExcludingStranded(
+        asked,
+        { secret, reason: 'leak', deadlineMs: asked.clock.now() + leadMs },
+        operator,
+      ),
+  };
+}
+
+/** Keeps a deadline valid while the command waits for the database. */
+const DEADLINE_SLACK_MS = 10_000;
+
 /** If a restore has lost a later rotation, hosts keep their tokens until an operator adopts them or rotates again. */
 function hasLostRotation({ hasLostRecords, snapshot }: World, secret: string): boolean {
   const isDisabled = (version: number) => {
@@ -124,7 +148,12 @@ const REVERSIBLE_PHASES: ReadonlySet<string> = new Set(['accept', 'switch', 'obs
  * A restored backup may contain a rotation that was rolled back later. The hub still refuses its new version, so the
  * operator has to roll it back again.
  */
-function leadsToRefused({ snapshot }: World, hub: Hub, { secret, to_version, phase }: RotationRow): boolean {
-  const text = snapshot.tokenVersions.get(`${secret} ${to_version}`)?.text;
-  return REVERSIBLE_PHASES.has(phase) && text !== undefined && hub.trust.refuses(new SecretBytes('token', utf8(text)));
+function leadsToRefused(world: World, hub: Hub, { secret, to_version, phase }: RotationRow): boolean {
+  return REVERSIBLE_PHASES.has(phase) && isRefused(world, hub, secret, to_version);
+}
+
+/** Returns whether the hub's trust record refuses this version, whatever the database says. */
+function isRefused({ snapshot }: World, hub: Hub, secret: string, version: number): boolean {
+  const text = snapshot.tokenVersions.get(`${secret} ${version}`)?.text;
+  return text !== undefined && hub.trust.refuses(new SecretBytes('token', utf8(text)));
 }
