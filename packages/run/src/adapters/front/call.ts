@@ -126,7 +126,10 @@ export class Call implements Watcher, Passage {
     return this.exchange.isStream;
   }
 
-  /** Enters the gate, which then calls `pass`, immediately or after a restart, or else `turnAway`. */
+  /**
+   * Enters the gate, which then calls `pass`, immediately or after a restart, or else `turnAway`. A pipelined request
+   * first waits for the previous response, and never enters if its caller disconnects meanwhile.
+   */
   start(): void {
     this.caller.connection.calls.add(this);
     this.exchange.onEnd(() => this.end());

@@ -69,7 +69,7 @@ export class Http1Client {
   abort(request: Http1Request): void {
     if (this.#running?.request === request) {
       this.#finish(this.#running, false);
-      // Defer the next request. If the caller has gone, its other requests are then aborted before they can connect.
+      // Defer the next request. If the caller has gone, that request is then aborted before it can connect.
       setImmediate(() => this.#advance());
     } else if (this.#queue.includes(request)) this.#queue.splice(this.#queue.indexOf(request), 1);
     request.upload?.stream.resume();

@@ -109,10 +109,14 @@ export class PlainForward implements Http1Request {
 export function forwardExactly(forwarding: Forwarding): void {
   const { request, response, head, sent, uplink, reply, watcher } = forwarding;
   const { onConnect } = watcher;
+  const connect = (): Socket => {
+    const socket = dialHttp(uplink.to, 'http/1.1');
+    // A tunnel stops reading when its caller leaves, so a delayed write error would never close its socket.
+    return head === undefined ? readBeforeFailing(socket) : socket;
+  };
   const outgoing = send({
     // With `Expect`, Node writes the head in the socket's encoding.
-    createConnection: () =>
-      readBeforeFailing(dialHttp(uplink.to, 'http/1.1')).setNoDelay().setDefaultEncoding('latin1'),
+    createConnection: () => connect().setNoDelay().setDefaultEncoding('latin1'),
     method: request.method,
     path: sent.url,
     headers: headersOf(forwarding),
