@@ -158,8 +158,8 @@ export function everyCallerSwitched(rotation: Rotation, { participants }: Observ
 /**
  * Returns the blocker for a program on the host that has not restarted yet, if any. Such a program still sends the old
  * version, and the next phase would mistake it for a forgotten caller. A failed restart or a paused program is reported
- * first, because it explains why no further hosts switch. So is any fault of a program's file while other hosts wait for
- * this host, because the program keeps its restart slot until the file is repaired.
+ * first, because it explains why no further hosts switch. Next comes any fault of a program's file while other hosts
+ * wait for this host, because a program keeps its restart slot until its file is repaired.
  */
 function findRestart(
   { excluded }: Rotation,
@@ -169,17 +169,15 @@ function findRestart(
   const code = 'token_file_not_reloaded';
   const keepsOthersWaiting = ({ problem, programs = [] }: TokenFileState): boolean =>
     problem !== null && problem !== WAITING && programs.length > 0 && needsFix({ code, problem }) && isAwaited(id);
-  const failed = tokenFiles?.find(
-    (file) =>
-      (isStartFailure(file.problem) ||
-        ['rollout_failed', 'service_paused'].includes(file.problem ?? '') ||
-        cannotRestart(file) ||
-        keepsOthersWaiting(file)) &&
-      !excluded.includes(serviceId(id, file.name)),
-  );
+  const stopsRestarts = (file: TokenFileState): boolean =>
+    isStartFailure(file.problem) ||
+    ['rollout_failed', 'service_paused'].includes(file.problem ?? '') ||
+    cannotRestart(file);
+  const included = tokenFiles?.filter(({ name }) => !excluded.includes(serviceId(id, name)));
+  const failed = included?.find(stopsRestarts) ?? included?.find(keepsOthersWaiting);
   if (failed?.problem)
     return { code, ...nameFile(failed), problem: failed.problem, ...(failed.cause && { place: failed.cause }) };
-  const store = tokenFiles?.find((file) => hasOldPods(file) && !excluded.includes(serviceId(id, file.name)));
+  const store = included?.find(hasOldPods);
   if (store !== undefined) {
     const { name, problem, cause } = store;
     return { code, tokenFile: name, ...(problem && { problem }), ...(cause && { place: cause }) };
