@@ -7,7 +7,6 @@
  * "stays" is the new one; a rollback swaps them. A "probe" tests which versions a verifier accepts.
  */
 
-import { isStartFailure } from '../../run/evaluate-processes.ts';
 import { callerKey } from '../evidence/callers.ts';
 import { acceptsOneVersion, findCheckFailure, isOfVendor, needsUsage } from '../evidence/checked-services.ts';
 import { type Evidence, endOfQuiet, wasQuiet } from '../evidence/evidence.ts';
@@ -27,9 +26,9 @@ import {
   type TokenFileState,
 } from '../model/participant.ts';
 import type { Rotation } from '../model/phases.ts';
-import { needsFix } from '../model/verdict.ts';
 import { isHalfOver } from '../model/window.ts';
 import type { Requirement, RequirementFactory } from './check-requirements.ts';
+import { findRestart, findSlotWait, hasError, isReachingPods, listAwaitedHosts } from './restart-blockers.ts';
 
 /**
  * Requires that every verifier accepts both versions and refuses a random value. A server that accepts only one version
@@ -153,81 +152,6 @@ export function everyCallerSwitched(rotation: Rotation, { participants }: Observ
     },
     ifNoneApplies: hasCaller ? null : tokenUnassigned(rotation),
   };
-}
-
-/**
- * Returns the blocker for a program on the host that has not restarted yet, if any. Such a program still sends the old
- * version, and the next phase would mistake it for a forgotten caller. A failed restart or a paused program is reported
- * first, because it explains why no further hosts switch. Next comes any fault of a program's file while other hosts
- * wait for this host, because a program keeps its restart slot until its file is repaired.
- */
-function findRestart(
-  { excluded }: Rotation,
-  { id, tokenFiles }: Participant,
-  isAwaited: (host: string) => boolean,
-): Reason | undefined {
-  const code = 'token_file_not_reloaded';
-  const keepsOthersWaiting = ({ problem, programs = [] }: TokenFileState): boolean =>
-    problem !== null && problem !== WAITING && programs.length > 0 && needsFix({ code, problem }) && isAwaited(id);
-  const stopsRestarts = (file: TokenFileState): boolean =>
-    isStartFailure(file.problem) ||
-    ['rollout_failed', 'service_paused'].includes(file.problem ?? '') ||
-    cannotRestart(file);
-  const included = tokenFiles?.filter(({ name }) => !excluded.includes(serviceId(id, name)));
-  const failed = included?.find(stopsRestarts) ?? included?.find(keepsOthersWaiting);
-  if (failed?.problem)
-    return { code, ...nameFile(failed), problem: failed.problem, ...(failed.cause && { place: failed.cause }) };
-  const store = included?.find(hasOldPods);
-  if (store !== undefined) {
-    const { name, problem, cause } = store;
-    return { code, tokenFile: name, ...(problem && { problem }), ...(cause && { place: cause }) };
-  }
-  const restarting = tokenFiles?.find(
-    ({ restartsAtSwitch, isReloaded, problem }) =>
-      restartsAtSwitch && !isReloaded && [null, 'unreloaded', WAITING].includes(problem),
-  );
-  return restarting && (findSlotWait(restarting) ?? { code, ...nameFile(restarting) });
-}
-
-const WAITING = 'token_file_restart_waiting';
-
-/** Returns the hosts for whose restart slot a program is waiting. A host whose instance is down has its own blocker. */
-function listAwaitedHosts(participants: readonly Participant[]): Set<string> {
-  const files = participants.flatMap(({ tokenFiles }) => tokenFiles ?? []);
-  return new Set(files.flatMap(({ waitsFor, downService }) => (downService === undefined && waitsFor) || []));
-}
-
-/** Returns whether a unit may still need its restart, and the agent cannot observe it or has found an obstacle. */
-function cannotRestart({ problem, restartsAtSwitch, programs = [] }: TokenFileState): boolean {
-  if (restartsAtSwitch !== true) return false;
-  return problem === 'unit_state_unknown' || programs.some(({ isBehind, obstacle }) => isBehind && obstacle);
-}
-
-/**
- * Returns the blocker for a file whose program is waiting for a restart slot, or `undefined` if it is not. A program
- * that waits for no other host receives its slot with a later heartbeat.
- */
-function findSlotWait(file: TokenFileState): Reason | undefined {
-  const { problem, waitsFor, downService } = file;
-  if (problem !== WAITING) return undefined;
-  if (waitsFor === undefined) return { code: 'token_file_not_reloaded', ...nameFile(file) };
-  if (downService !== undefined) return { code: 'instance_down', ...nameFile(file), waitsFor, place: downService };
-  return { code: 'restart_waiting', ...nameFile(file), waitsFor };
-}
-
-/**
- * Returns whether pods may still have the old version. That includes new pods, if the agent cannot write the Kubernetes
- * Secret or keep it written.
- */
-function hasOldPods(file: TokenFileState): boolean {
-  const isUnwritten = file.restartsAtSwitch === true && file.problem?.startsWith('store_') === true;
-  return isUnwritten || isReachingPods(file) || file.problem === 'jobs_running';
-}
-
-/** Returns whether a change to a store is still being rolled out to pods, without an error. */
-function isReachingPods({ store, restartsAtSwitch, isReloaded, problem }: TokenFileState): boolean {
-  if (store === undefined || restartsAtSwitch !== true || isReloaded) return false;
-  return [null, 'unwritten', 'rollout_unfinished', 'pods_updating'].includes(problem);
 }
 
 /** Requires that every known caller has returned from the version of a superseded rotation to the old version. */
@@ -391,11 +315,6 @@ export function everyReaderKnown(rotation: Rotation): Requirement<Participant> {
     },
     ifNoneApplies: null,
   };
-}
-
-/** Returns whether the file's problem needs a fix, unlike an update that is still in progress. */
-function hasError({ problem }: TokenFileState): boolean {
-  return problem !== null && problem !== WAITING && needsFix({ code: 'token_file_not_reloaded', problem });
 }
 
 /** Requires `isDone` of every token file. It reports only one file for each host, preferably one with an error. */
