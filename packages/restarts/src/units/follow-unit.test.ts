@@ -86,6 +86,18 @@ describe('a tied unit', () => {
     expect([host.loaded, host.proxy?.state, host.memory.state.name]).toEqual([2, 'running', 'idle']);
   });
 
+  it('stays in the group if systemd has queued its stop, and runs that job after the main unit has exited', () => {
+    const host = hostWith({ isProxyBroken: true }).withProxy();
+    host.pass(40, { wanted: 2 });
+    host.app.state = 'failed';
+    Object.assign(host.proxy ?? {}, { isQueued: true });
+    host.pass(2);
+    Object.assign(host.proxy ?? {}, { state: 'inactive', wasStopped: true, isQueued: false });
+    host.isProxyBroken = false;
+    host.pass(300);
+    expect([host.loaded, host.proxy?.state, host.memory.state.name]).toEqual([2, 'running', 'idle']);
+  });
+
   it("stays in the group if systemd refuses its start after the agent's own reset", () => {
     const host = hostWith({ isProxyBroken: true }).withProxy();
     host.pass(40, { wanted: 2 });

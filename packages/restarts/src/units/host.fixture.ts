@@ -13,6 +13,8 @@ interface Unit {
   wasStopped: boolean;
   /** The run that does not listen. */
   hangingRun?: number;
+  /** systemd has a job for the unit. */
+  isQueued?: boolean;
 }
 
 const runningUnit = (): Unit => ({ state: 'running', run: 1, startedAtMs: 1, wasStopped: false });
@@ -130,11 +132,12 @@ export class Host {
     startedAtMs,
     wasStopped,
     hangingRun,
+    isQueued = false,
   }: Unit): ProgramObservation & { readonly facts: UnitFacts } {
     const isRunning = state === 'running';
     const facts = {
       ...{ state, startedAtMs, invocation: `run-${run}`, runningForMs: isRunning ? this.nowMs - startedAtMs : 0 },
-      ...{ isJob: false, isOnDemand: false, isQueued: false, hasCrashed: false, hangsForMs: 0, stopMs: 90_000 },
+      ...{ isJob: false, isOnDemand: false, isQueued, hasCrashed: false, hangsForMs: 0, stopMs: 90_000 },
       mayFinish: this.areTasks,
     };
     if (isRunning)
