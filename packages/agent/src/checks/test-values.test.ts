@@ -14,8 +14,22 @@ async function run(test: ValueTest, ...outcomes: (number | RunOutcome)[]) {
 
 const both = { references: ['old', 'new'], values: ['old', 'new'] };
 
-it('sends each value once if the server accepts all of them', async () => {
-  expect(await run(both, 0, 0)).toEqual({ sent: 'old new', kind: 'answered', accepted: ['old', 'new'], rejected: [] });
+it('sends a single value only once', async () => {
+  const single = { references: ['old'], values: ['old'] };
+  expect(await run(single, 0)).toEqual({ sent: 'old', kind: 'answered', accepted: ['old'], rejected: [] });
+});
+
+it('reports two accepted values if the first still works after the second', async () => {
+  expect(await run(both, 0, 0, 0)).toEqual({
+    sent: 'old new old',
+    kind: 'answered',
+    accepted: ['old', 'new'],
+    rejected: [],
+  });
+});
+
+it('does not report two accepted values if the server changes its only value during the test', async () => {
+  expect(await run(both, 0, 0, 22)).toMatchObject({ sent: 'old new old', kind: 'inconclusive' });
 });
 
 it.each([1, 7, 22, 127, 255])('counts status %i as a rejection between two successes', async (status) => {
@@ -44,7 +58,11 @@ it('counts no rejection, and sends no wrong value, if no reference succeeds', as
 });
 
 it('repeats a value that failed before the first success, because the server may just have started', async () => {
-  expect(await run(both, 7, 0, 0)).toMatchObject({ sent: 'old new old', accepted: ['new', 'old'], rejected: [] });
+  expect(await run(both, 7, 0, 0, 0)).toMatchObject({
+    sent: 'old new old new',
+    accepted: ['new', 'old'],
+    rejected: [],
+  });
   expect(await run(both, 22, 0, 22, 0)).toMatchObject({ sent: 'old new old new', rejected: ['old'] });
 });
 

@@ -1,7 +1,8 @@
 /**
  * Finds out which values a server accepts, with the operator's check command, which only succeeds or fails. Real
- * clients use arbitrary exit codes, and also fail when the server is down. A failure therefore counts as a rejection
- * only if the same command has succeeded with another value (the "reference") just before and just after it.
+ * clients use arbitrary exit codes, and also fail when the server is down. The server's value can also change during a
+ * test, which would look as if it accepted two values. The result for a value therefore counts only if the same command
+ * has succeeded with another value (the "reference") just before and just after it.
  */
 import type { RunOutcome } from '../token-files/ports.ts';
 
@@ -24,8 +25,8 @@ export type TestResult =
 
 /**
  * Tests the values, and returns which of them the server accepts and rejects. The reference counts as accepted. Runs
- * the command until a reference succeeds, then once for each other value, and once more with the reference if a value
- * failed.
+ * the command until a reference succeeds, then once for each other value, and then once more with the reference if
+ * there was any other value.
  *
  * The result is `inconclusive` if no reference succeeds, if the reference fails the second time, or if the run for a
  * value times out, is killed or cannot start.
@@ -42,7 +43,8 @@ export async function testValues(run: RunCheck, { references, values, wrong }: V
     if (outcome.kind !== 'exited') return { kind: 'inconclusive', cause: describeOutcome(outcome) };
     (outcome.status === 0 ? accepted : rejected).push(value);
   }
-  const again = rejected.length === 0 ? reference : await findReference(run, [reference.value]);
+  const hasTestedOthers = accepted.length + rejected.length > 1;
+  const again = hasTestedOthers ? await findReference(run, [reference.value]) : reference;
   if ('cause' in again) return { kind: 'inconclusive', cause: `${again.cause}, after it had just succeeded` };
   return { kind: 'answered', accepted, rejected };
 }

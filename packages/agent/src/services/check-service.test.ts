@@ -42,6 +42,8 @@ interface Server {
   restarts: number;
   /** Not even a restart loads the files. */
   keepsVersions: boolean;
+  /** Called after each request that the server has accepted. */
+  onAccepted?: () => void;
 }
 
 function createHost(file: TokenFileConfig, settings: Partial<CheckConfig> = UNIT) {
@@ -67,6 +69,7 @@ function createHost(file: TokenFileConfig, settings: Partial<CheckConfig> = UNIT
       const isAccepted = !server.isDown && (server.acceptsAnything || server.versions.includes(version ?? 0));
       sent.push(`${isAccepted ? '' : '!'}${version ?? 'random'}`);
       if (isAccepted && server.isCounting && version !== server.versions[0]) server.counter += 1;
+      if (isAccepted) server.onAccepted?.();
       return { kind: 'exited', status: isAccepted ? 0 : 22 };
     },
     readMetric: async () =>
@@ -262,7 +265,7 @@ describe('the values that a check sends', () => {
   it('include two rejected ones in a rotation with a secondary', async () => {
     const host = createHost(FILE_WITH_SECONDARY);
     const sent = await host.enterEach(IDLE, ACCEPT, SWITCH, DISABLE, DONE);
-    expect(sent).toEqual(['1', '1 2 !random 1', '2 1', '2 !1 2', '2']);
+    expect(sent).toEqual(['1', '1 2 !random 1', '2 1 2', '2 !1 2', '2']);
     expect(host.report().probe).toMatchObject({ revision: 5, accepts: [2], refuses: [1], randomRefused: true });
     expect(host.logged).toEqual([]);
   });
@@ -275,7 +278,7 @@ describe('the values that a check sends', () => {
   it('include two rejected ones in a rotation that is rolled back', async () => {
     const host = createHost(FILE_WITH_SECONDARY);
     const sent = await host.enterEach(ACCEPT, SWITCH, REVERTING, WITHDRAWING);
-    expect(sent).toEqual(['1 2 !random 1', '2 1', '1 2', '1 !2 1']);
+    expect(sent).toEqual(['1 2 !random 1', '2 1 2', '1 2 1', '1 !2 1']);
     expect(host.report().probe).toMatchObject({ accepts: [1], refuses: [2] });
   });
 
@@ -287,7 +290,7 @@ describe('the values that a check sends', () => {
       dropping(tokenRevision(6, [3, 2], 3), 1),
       dropping(tokenRevision(7, [3]), 2, 1),
     ];
-    expect(await host.enterEach(...next)).toEqual(['2 3 !random 2', '3 2', '3 !2 3']);
+    expect(await host.enterEach(...next)).toEqual(['2 3 !random 2', '3 2 3', '3 !2 3']);
   });
 
   it('include only the newest retired version if the check is new', async () => {
@@ -331,6 +334,15 @@ describe('the values that a check sends', () => {
     host.reload([2]);
     await host.wait();
     expect([host.status()?.passed, host.report().check]).toEqual([true, 'one_version']);
+  });
+
+  it('do not show two versions if the server switches between two requests of the same test', async () => {
+    const host = createHost(PLAIN_FILE);
+    await host.enter(ACCEPT, [1]);
+    host.server.onAccepted = () => (host.server.versions = [2]);
+    const sent = await host.enter(SWITCH, [1]);
+    expect([host.status()?.passed, host.report().check, host.logged]).toEqual([true, 'one_version', []]);
+    expect(sent).toBe('!2 1 2 !1 2');
   });
 
   it('are sent three times before a server with one version is reported to reject the new one', async () => {
@@ -418,7 +430,7 @@ describe('a failed check', () => {
     expect(await host.enter(ACCEPT, [1], 2_500)).toBe('1 !2 1');
     expect([host.report().probe, host.status()?.passed]).toEqual([null, null]);
     host.reload();
-    expect([await host.wait(), host.status()?.passed, host.logged]).toEqual(['1 2', true, []]);
+    expect([await host.wait(), host.status()?.passed, host.logged]).toEqual(['1 2 1', true, []]);
   });
 
   it('stops after three attempts if the server rejects a version that it needs', async () => {
@@ -449,7 +461,7 @@ describe('a failed check', () => {
     host.reload();
     expect(await host.wait(HOUR_MS)).toBe('');
     host.server.run = 'second';
-    expect([await host.wait(), host.status()?.passed]).toEqual(['1 2', true]);
+    expect([await host.wait(), host.status()?.passed]).toEqual(['1 2 1', true]);
   });
 
   it('sends nothing more, and keeps reporting the failure, while the unit restarts in a loop', async () => {
@@ -510,7 +522,7 @@ describe('after a restart of the agent, a check', () => {
     await host.enter(ACCEPT);
     await host.restartAgent();
     expect(host.report().probe).toMatchObject({ revision: 2, accepts: [2, 1], randomRefused: true });
-    expect([await host.wait(), await host.enter(SWITCH)]).toEqual(['', '2 1']);
+    expect([await host.wait(), await host.enter(SWITCH)]).toEqual(['', '2 1 2']);
   });
 
   it('gets no further attempts', async () => {
@@ -527,7 +539,7 @@ describe('after a restart of the agent, a check', () => {
     await host.wait();
     host.reload();
     host.server.run = 'second';
-    expect([await host.wait(), host.status()?.passed]).toEqual(['1 2', true]);
+    expect([await host.wait(), host.status()?.passed]).toEqual(['1 2 1', true]);
   });
 
   it('starts over if its command has changed', async () => {
@@ -552,7 +564,7 @@ describe('the usage metric', () => {
     const host = createHost(FILE_WITH_SECONDARY, { ...settings, ...METRIC });
     await host.enter(ACCEPT);
     // The last request with version 1 proves that the counter counts the secondary.
-    expect(await host.enter(SWITCH)).toBe('2 1 1');
+    expect(await host.enter(SWITCH)).toBe('2 1 2 1');
     const { counter, uses } = host.report().usage ?? expect.unreachable();
     expect(uses).toEqual(usesOfOld(0));
     return { host, counter };
