@@ -94,7 +94,7 @@ const projects: NonNullable<TestProjectInlineConfiguration['test']>[] = [
   },
   { name: 'alone', include: [alone], ...processes, ...oneAtATime },
   { name: 'timed', include: [timed], ...processes, ...onlyEachOther },
-  { name: 'packaged', include: [packaged], ...processes, ...twoAtATime },
+  { name: 'packaged', include: [packaged], exclude: [alone], ...processes, ...twoAtATime },
   { name: 'vm', include: [vm], ...processes, ...emulated },
 ];
 

@@ -1,22 +1,18 @@
 /** One rotation of the members of `npm run field`, and of the recipes of earlier releases. */
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { it, type TestContext } from 'vitest';
+import { it } from 'vitest';
 import { testedMembers } from '../../field/members.ts';
 import { testedReleasedMembers } from '../../field/released/members.ts';
-import { root } from '../harness/child.ts';
 import { hasCommit, releases } from '../harness/previous-release.ts';
-import { runTool } from '../harness/tool.ts';
 import { canBootMachines } from './machines.ts';
-import { linkReleaseFiles } from './release-files.ts';
+import { MEMBER_LIMIT_MS, runMember } from './run-member.ts';
 
-const LIMIT_MS = 1_200_000;
+/** `stock.alone.test.ts` runs the member that needs an idle machine. */
+const concurrentMembers = testedMembers.map(([name]) => name).filter((name) => name !== 'stock');
 
 // Skipped without root, mmdebstrap and systemd-nspawn.
-it.skipIf(!canBootMachines).for(testedMembers.map(([name]) => name))(
+it.skipIf(!canBootMachines).for(concurrentMembers)(
   'rotates the secrets of %s under traffic',
-  { timeout: LIMIT_MS, concurrent: true },
+  { timeout: MEMBER_LIMIT_MS, concurrent: true },
   runMember,
 );
 
@@ -25,16 +21,6 @@ const hasHistory = releases.every(({ commit }) => hasCommit(commit));
 // Skipped also in a clone without the Git history.
 it.skipIf(!canBootMachines || !hasHistory).for(testedReleasedMembers.map(([name]) => name))(
   'follows the released recipes %s',
-  { timeout: LIMIT_MS, concurrent: true },
+  { timeout: MEMBER_LIMIT_MS, concurrent: true },
   runMember,
 );
-
-async function runMember(name: string, { expect, onTestFinished }: TestContext): Promise<void> {
-  const dir = mkdtempSync(join(tmpdir(), 'rollcall-'));
-  onTestFinished(() => rmSync(dir, { recursive: true }));
-  await linkReleaseFiles(dir);
-  const deb = join(dir, readdirSync(dir).find((file) => file.endsWith('.deb')) ?? '');
-  const args = [join(root, 'tests/field/main.ts'), '--short', '--deb', deb, name];
-  const { code, stdout, stderr } = await runTool(process.execPath, args, { withinMs: LIMIT_MS });
-  expect(code, `${stdout.toString()}${stderr}`).toBe(0);
-}
