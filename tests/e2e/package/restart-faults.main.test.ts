@@ -192,6 +192,15 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 1_200_000, conc
     expect([await ask(secret.first), await ask(readToken()), await showRun()]).toEqual(['401', '200', run]);
   });
 
+  it('restarts if the program that its reload command needs is not installed', async () => {
+    const program = await createProgram('unreloadable');
+    const { name, file, port } = program;
+    await startUnit(program, { opensFile: true, service: ['ExecReload=', 'ExecReload=/missing/kill -HUP $MAINPID'] });
+    await web1.connect(`${name} ${file} --listen 127.0.0.1:${port} --share-port --hold-timeout 10m`);
+    expect(await completeRotation(program)).toEqual(['new']);
+    expect(await web1.run(`journalctl --sync; journalctl -u ${name} -o cat`)).toContain('Reload failed');
+  });
+
   it('keeps running while a tool reverts its file, and still restarts after a leak', async () => {
     const program = await createProgram('reverted');
     await connectUnit(program);

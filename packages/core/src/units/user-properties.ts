@@ -20,7 +20,7 @@ const FORMS: ReadonlyMap<string, RegExp> = new Map([
   ...withForm(NUMBER, 'ActiveEnterTimestampMonotonic InactiveExitTimestampMonotonic'),
   ...withForm(TIME, 'ActiveEnterTimestamp InactiveExitTimestamp TimeoutStartUSec TimeoutStopUSec'),
   ...withForm(ANY, 'FragmentPath DropInPaths SourcePath EnvironmentFiles Environment WorkingDirectory TriggeredBy'),
-  ...withForm(ANY, 'RequiredBy RequisiteOf BoundBy ConsistsOf'),
+  ...withForm(ANY, 'RequiredBy RequisiteOf BoundBy ConsistsOf ExecStart ExecReload'),
   ['InvocationID', /^[\da-f]{32}$/],
 ]);
 

@@ -17,7 +17,7 @@ export interface Status {
   readonly runningForMs: number;
   /** How long the program has been starting, if its supervisor sets no limit to that. Otherwise 0. */
   readonly hangsForMs: number;
-  /** The last reload command has exited with an error. */
+  /** The last reload command has run, and has exited with an error. */
   readonly hasReloadFailed?: boolean;
   /** Docker supervises the program. */
   readonly hasContainers?: boolean;

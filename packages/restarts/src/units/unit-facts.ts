@@ -111,9 +111,24 @@ export function factsOf(properties: Properties, nowMs: number, uptimeMs: number)
     runningForMs: state === 'running' ? ageOf('ActiveEnter') : 0,
     hangsForMs: state === 'starting' && properties['TimeoutStartUSec'] === 'infinity' ? ageOf('InactiveExit') : 0,
     stopMs: Math.ceil(Math.min(WEEK_MS, parseTimeLimit(properties['TimeoutStopUSec'] ?? ''))),
-    hasReloadFailed: (properties['ReloadResult'] ?? 'success') !== 'success',
+    hasReloadFailed: (properties['ReloadResult'] ?? 'success') !== 'success' && !lacksReloadProgram(properties),
     canReload: properties['CanReload'] === 'yes',
     remainsActive: properties['RemainAfterExit'] === 'yes',
     startFiles: [...unitFilesOf(properties), ...environmentFilesOf(properties).map(({ pattern }) => pattern)],
   };
+}
+
+/** The exit status with which systemd reports that it could not execute a command. */
+const EXEC_FAILED = '203';
+
+/**
+ * Returns whether the last reload failed only because systemd could not execute its command, such as `/bin/kill` on a
+ * host without procps. That says nothing about the unit's configuration. Returns false if the missing program is the
+ * one that starts the unit, because a restart would then fail too.
+ */
+function lacksReloadProgram({ ExecReload = '', ExecStart = '' }: Properties): boolean {
+  const commands = ExecReload.matchAll(/^(\{ path=.+? ; )argv\[\]=.* ; ignore_errors=no ; .* ; status=(\d+)\S* \}$/gm);
+  // A reload stops at its first failure, so any later status belongs to an earlier reload.
+  const [, program = '', status] = [...commands].find(([, , code]) => code !== '0') ?? [];
+  return status === EXEC_FAILED && !ExecStart.includes(program);
 }
