@@ -195,8 +195,8 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 1_200_000, conc
   it('restarts if the program that its reload command needs is not installed', async () => {
     const program = await createProgram('unreloadable');
     const { name, file, port } = program;
-    await startUnit(program, { opensFile: true, service: ['ExecReload=', 'ExecReload=/missing/kill -HUP $MAINPID'] });
-    await web1.connect(`${name} ${file} --listen 127.0.0.1:${port} --share-port --hold-timeout 10m`);
+    const options = { opensFile: true, service: ['ExecReload=', 'ExecReload=/missing/kill -HUP $MAINPID'] };
+    await connectUnit(program, `${file} --listen 127.0.0.1:${port} --share-port --hold-timeout 10m`, options);
     expect(await completeRotation(program)).toEqual(['new']);
     expect(await web1.run(`journalctl --sync; journalctl -u ${name} -o cat`)).toContain('Reload failed');
   });
