@@ -28,3 +28,8 @@ it.each([
   const properties = { ReloadResult: 'exit-code', ExecStart: command(PROXY, '0/0'), ExecReload: commands.join('\n') };
   expect(factsOf(properties, 0, 0)).toMatchObject({ hasReloadFailed });
 });
+
+it('reads a long, malformed reload command of a user unit as a failed reload', () => {
+  const ExecReload = `{ path=${' ; argv[]= ; ignore_errors=no ; '.repeat(20_000)}`;
+  expect(factsOf({ ReloadResult: 'exit-code', ExecReload }, 0, 0)).toMatchObject({ hasReloadFailed: true });
+});

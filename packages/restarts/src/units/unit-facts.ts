@@ -119,7 +119,7 @@ export function factsOf(properties: Properties, nowMs: number, uptimeMs: number)
 }
 
 /** The exit status with which systemd reports that it could not execute a command. */
-const EXEC_FAILED = '203';
+const EXEC_FAILED = 203;
 
 /**
  * Returns whether the last reload failed only because systemd could not execute its command, such as `/bin/kill` on a
@@ -127,8 +127,13 @@ const EXEC_FAILED = '203';
  * one that starts the unit, because a restart would then fail too.
  */
 function lacksReloadProgram({ ExecReload = '', ExecStart = '' }: Properties): boolean {
-  const commands = ExecReload.matchAll(/^(\{ path=.+? ; )argv\[\]=.* ; ignore_errors=no ; .* ; status=(\d+)\S* \}$/gm);
+  // Each line looks like `{ path=PROGRAM ; argv[]=… ; status=N }`. The owner of a user unit controls this text, so avoid
+  // patterns that backtrack.
+  const statusOf = (command: string): number => Number.parseInt(command.slice(command.lastIndexOf('=') + 1), 10);
+  const required = ExecReload.split('\n').filter((command) => command.includes(' ; ignore_errors=no ; '));
   // A reload stops at its first failure, so any later status belongs to an earlier reload.
-  const [, program = '', status] = [...commands].find(([, , code]) => code !== '0') ?? [];
-  return status === EXEC_FAILED && !ExecStart.includes(program);
+  const failed = required.find((command) => statusOf(command) !== 0);
+  if (failed === undefined || statusOf(failed) !== EXEC_FAILED) return false;
+  const [program = ''] = failed.split('argv[]=', 1);
+  return !ExecStart.includes(program);
 }

@@ -24,7 +24,8 @@ it.each([
   ['Content-Length: 2000000', ''],
 ])('passes on the early response of an HTTPS daemon to an upload with %s', async (framing, first) => {
   const paths = createCertificate();
-  const [cert, key] = [paths.cert, paths.key].map((path) => readFileSync(path));
+  const cert = readFileSync(paths.cert);
+  const key = readFileSync(paths.key);
   let tcp: Socket | undefined;
   const daemon = createHttpsServer({ cert, key }, ({ socket, url }, response) => {
     if (url === '/ready') return void response.end();
