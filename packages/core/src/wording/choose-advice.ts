@@ -173,7 +173,7 @@ function remedyInCluster({ code, place = '', until, address = '' }: Problem): Re
   }
   if (!isWorkload(address)) return undefined;
   if (code === 'old_version_used')
-    return inManifest`${WORKLOAD_FIX} If {version} stays unused, this blocker clears at {until}.`;
+    return inManifest`${WORKLOAD_FIX} If {version} stays unused, this stops blocking the rotation at {until}.`;
   if (code !== 'caller_not_switched') return undefined;
   // The scan or the store may already show why the workload still sends the old version.
   return until === undefined

@@ -136,11 +136,11 @@ export const blockerAdvice: Readonly<Record<HostProblemCode, Advice>> = {
   usage_unknown: ['The host has not recently reported whether callers still use the old version.', awaitAgent],
   old_version_used: [
     'This server received {version} from {program}, {at}.',
-    decide`Connect that program to Rollcall, unless this was a one-time request or the program has just switched: ${SCAN} prints the command. If the scan finds no copy of the secret, start the program with ${WRAP_PROGRAM}. If {version} stays unused, this blocker clears at {until}.`,
+    decide`Connect that program to Rollcall, unless this was a one-time request or the program has just switched: ${SCAN} prints the command. If the scan finds no copy of the secret, start the program with ${WRAP_PROGRAM}. If {version} stays unused, this stops blocking the rotation at {until}.`,
   ],
   old_version_counted: [
     'The server’s own usage counter shows a request with {version}, {at}. The counter does not identify the caller.',
-    decide`Find that caller in the server’s log, and connect it to Rollcall: ${SCAN} lists the copies of the secret on hosts with an agent. If {version} stays unused, this blocker clears at {until}.`,
+    decide`Find that caller in the server’s log, and connect it to Rollcall: ${SCAN} lists the copies of the secret on hosts with an agent. If {version} stays unused, this stops blocking the rotation at {until}.`,
   ],
   quiet_window: [
     'The quiet window has not elapsed yet.',
@@ -354,7 +354,7 @@ export const blockerAdvice: Readonly<Record<HostProblemCode, Advice>> = {
   ],
   host_token_used: [
     'The hub received a host token without a valid certificate from {program}, {at}.',
-    decide`Move that program to mTLS, or allow host tokens for its host. If no more such requests arrive, this blocker clears at {until}.`,
+    decide`Move that program to mTLS, or allow host tokens for its host. If no more such requests arrive, this stops blocking the rotation at {until}.`,
   ],
   host_token_accepted: [
     'The hub still accepts requests with only a host token.',
@@ -370,7 +370,9 @@ export const blockerAdvice: Readonly<Record<HostProblemCode, Advice>> = {
   ],
   shared_token_used: [
     'The hub received a request with only a shared token from {program}, {at}.',
-    repair('program')`Give that program a host token. If no more such requests arrive, this blocker clears at {until}.`,
+    repair(
+      'program',
+    )`Give that program a host token. If no more such requests arrive, this stops blocking the rotation at {until}.`,
   ],
   shared_token_accepted: [
     'The hub still accepts requests with only a shared token.',
