@@ -157,10 +157,7 @@ const acts: readonly Act[] = [
   {
     name: 'host rejoin',
     weight: (world) => 0.5 + hostsIn(world, 'evicted').length + 2 * hostsIn(world, 'invited').length,
-    perform: async (world, hub) => {
-      const host = world.dice.pick([...registered(world), 'agent-404']);
-      giveToken(world, host, (await rejoinHost(hub, host, undefined, operator)).token);
-    },
+    perform: (world, hub) => rejoin(world, hub, world.dice.pick([...registered(world), 'agent-404'])),
   },
   {
     name: 'host suspend',
@@ -321,6 +318,11 @@ export async function addNew(world: World, hub: Hub, host: string, existing = fa
     machine.start();
   }
   giveToken(world, host, token);
+}
+
+/** Creates a new join token for a registered host, and restarts its agent with that token. */
+export async function rejoin(world: World, hub: Hub, host: string): Promise<void> {
+  giveToken(world, host, (await rejoinHost(hub, host, undefined, operator)).token);
 }
 
 /** Copies the join token to the host and restarts its agent. An attacker may intercept the token. */

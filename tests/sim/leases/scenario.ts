@@ -1,6 +1,7 @@
 /** A control plane places sandboxes and keeps trying to reclaim every host, among the usual faults. */
+import { limits } from '@rollcall/core/limits';
 import { heal, injectFault, supervise } from '../acts/faults.ts';
-import { acceptingRestore, perform } from '../acts/operator.ts';
+import { acceptingRestore, perform, rejoin } from '../acts/operator.ts';
 import { cloneHost } from '../acts/recovery.ts';
 import { createDice } from '../engine/dice.ts';
 import { Violation } from '../engine/scheduler.ts';
@@ -52,6 +53,12 @@ export function runLeases(seed: string, initialHub: InitialHub, hasFencing: bool
   const acceptRestore = () => {
     if (acceptingRestore.weight(world) > 0) perform(world, acceptingRestore);
   };
+  // If a host misses every response to its join for too long, the hub refuses its token and asks for `host rejoin`.
+  const rejoinRefusedHosts = () => {
+    if (world.scheduler.nowMs < limits.joinRepeatMs) return;
+    for (const { host } of hosts().filter(({ state }) => state?.joiningRefused))
+      perform(world, { name: 'host rejoin', weight: () => 1, perform: (_world, hub) => rejoin(world, hub, host) });
+  };
   const every = (ms: number, what: string, act: () => void) => repeat(world, what, () => ms, act);
 
   return runIn(world, seed, async () => {
@@ -75,6 +82,7 @@ export function runLeases(seed: string, initialHub: InitialHub, hasFencing: bool
     // First, all leases from before run out.
     for (let minute = 0; minute < 5 && (minute === 0 || !allHoldLeases()); minute += 1) {
       acceptRestore();
+      rejoinRefusedHosts();
       await runFor(MINUTE_MS);
     }
     if (!allHoldLeases()) throw new Violation('liveness', 'a healthy host has no lease');
