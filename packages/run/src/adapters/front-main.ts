@@ -104,6 +104,7 @@ async function main(): Promise<void> {
     isTrial,
   );
   relay.onRefused = () => beside.doubt();
+  relay.onShortage = (server) => beside.recordShortage(server);
   follow = (order) => beside.follow(order);
   if (lastOrder !== undefined) follow(lastOrder);
   await reportHealth(plan.front, () => beside.findPathFault());

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { bytesOf, isSource, nextSlot, SLOTS, sourceOf } from './slots.ts';
+import { bytesOf, isSource, nextSlot, SLOTS, slotsOf, sourceOf } from './slots.ts';
 
 it.for([
   ['192.0.2.1', '00000000000000000000ffffc0000201'],
@@ -14,8 +14,9 @@ it.for([
 
 it('uses every slot of a family before it reuses one, and gives each slot its own source', () => {
   const sources = [true, false].flatMap((isIPv6) => {
-    const slots = [nextSlot(undefined, isIPv6)];
-    for (let next = nextSlot(slots[0], isIPv6); next !== slots[0]; next = nextSlot(next, isIPv6)) slots.push(next);
+    const range = slotsOf(isIPv6);
+    const slots = [nextSlot(undefined, range)];
+    for (let next = nextSlot(slots[0], range); next !== slots[0]; next = nextSlot(next, range)) slots.push(next);
     expect(slots.every((slot) => (sourceOf(slot).address === '::1') === isIPv6)).toBe(true);
     return slots.map(sourceOf);
   });

@@ -58,12 +58,22 @@ export function isSource({ address, port }: Endpoint): boolean {
   return port >= FIRST_PORT && (address === '::1' || address.startsWith(`${SOURCE_NETWORK}.`));
 }
 
+/** The slots from `first` up to, but not including, `end`. */
+export interface SlotRange {
+  readonly first: number;
+  readonly end: number;
+}
+
+/** Returns the slots of an address family. */
+export function slotsOf(isIPv6: boolean): SlotRange {
+  return isIPv6 ? { first: 0, end: 1 << PORT_BITS } : { first: 1 << PORT_BITS, end: SLOTS };
+}
+
 /**
- * Returns the slot `step` places after `last` in the address family, or the family's first slot without `last`. Slots
- * are used in rotation, so that TCP has forgotten the previous connection from the same source.
+ * Returns the slot `step` places after `last` in the range, or the range's first slot without `last`. Slots are used in
+ * rotation, so that TCP has forgotten the previous connection from the same source.
  */
-export function nextSlot(last: number | undefined, isIPv6: boolean, step = 1): number {
-  const [first, end] = isIPv6 ? [0, 1 << PORT_BITS] : [1 << PORT_BITS, SLOTS];
+export function nextSlot(last: number | undefined, { first, end }: SlotRange, step = 1): number {
   return last === undefined ? first : first + ((last - first + step) % (end - first));
 }
 

@@ -31,6 +31,7 @@ import {
 } from '../../divert/follow-order.ts';
 import type { FrontPlan, FrontState, Order } from '../../divert/messages.ts';
 import type { Family } from '../../divert/path.ts';
+import type { Endpoint } from '../../divert/slots.ts';
 import type { Address } from '../../plan.ts';
 import type { Backend, Front } from '../front/front.ts';
 import { survive, warnAbout } from '../system/log.ts';
@@ -153,6 +154,17 @@ export class Beside {
   /** Makes the front check again whether the server is listening. Call it when the server has refused a connection. */
   doubt(): void {
     this.#isListening = false;
+  }
+
+  /**
+   * Treats the path to this address as broken, because its source ports are running out. If the front's role allows it,
+   * new callers bypass the front from now on, which leaves the spare ports to the callers that it has already accepted.
+   */
+  recordShortage({ address, port }: Endpoint): void {
+    const watched = this.#parts.ports.find((one) => one.port === port);
+    watched?.path.recordShortage(address);
+    watched?.distrust();
+    this.#setFates();
   }
 
   /**

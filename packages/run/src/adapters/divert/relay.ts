@@ -7,47 +7,29 @@
 import { closeSync } from 'node:fs';
 import { isIPv6, type Socket, type SocketConstructorOpts } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { PathFault } from '../../divert/path.ts';
-import { type Endpoint, nextSlot, SLOT_BYTES, SLOTS, sourceOf, TICKET_BYTES, ticketOf } from '../../divert/slots.ts';
+import { familyOf, type PathFault } from '../../divert/path.ts';
+import { type Endpoint, SLOT_BYTES, sourceOf, TICKET_BYTES, ticketOf } from '../../divert/slots.ts';
+import { type Connect, NO_FREE_PORT, SourcePorts, type StartedConnection } from '../../divert/source-ports.ts';
 import type { Address } from '../../plan.ts';
 import { connectFrom, hasFailed, isConnected, isLocalAddress } from './sockets.ts';
 
-/**
- * The errors for a source port that is not free. Another program may be using it. Without TCP timestamps, the kernel
- * also reserves a port for a minute after its last connection.
- */
-const OCCUPIED = ['EADDRINUSE', 'EADDRNOTAVAIL'];
-/**
- * How many slots to try. Each try skips more slots than the last, so the tries sample the whole range. Together they
- * block the front for about 10 ms.
- */
-const TRIES = 256;
-/** After a search has found no free port, new connections fail for this long without another search. */
-const EXHAUSTED_MS = 1_000;
 /** A connection within this host takes time only while the server's backlog is full. */
 const CONNECTED_POLL_MS = 10;
 /** The timing of a test connection. TCP repeats a lost first step of a handshake after a second. */
 const TEST = { pollMs: 50, waitMs: 1_200 } as const;
 
-interface StartedConnection {
-  readonly fd: number;
-  readonly slot: number;
-}
-
 const textOf = ({ address, port }: Endpoint): string =>
   isIPv6(address) ? `[${address}]:${port}` : `${address}:${port}`;
 const errorOf = (code: string): Error => Object.assign(new Error(code), { code });
 
-/** Allocates slots, and opens connections to the server from them. */
+/** Opens connections to the server from free slots. */
 export class Relay {
   /** Called when the server has no listener. */
   onRefused: () => void = () => undefined;
+  /** Called when the source ports for connections to this address of the server are about to run out. */
+  onShortage: (server: Endpoint) => void = () => undefined;
   readonly #table: Buffer;
-  /** The slots that have an open connection. */
-  readonly #taken = new Set<number>();
-  /** The last slot that was allocated. This map and the next are keyed by whether the connection uses IPv6. */
-  readonly #last = new Map<boolean, number>();
-  readonly #exhaustedUntilMs = new Map<boolean, number>();
+  readonly #ports = { IPv4: new SourcePorts(false), IPv6: new SourcePorts(true) };
   /** The connections that the server's kernel has not answered yet. */
   readonly #waiting = new Map<Socket, Endpoint>();
   readonly #blocked = new Set<string>();
@@ -77,8 +59,9 @@ export class Relay {
    */
   async test(server: Endpoint): Promise<PathFault | undefined> {
     if (isIPv6(server.address) && !isLocalAddress('::1')) return 'no_source';
-    const begun = this.#begin(server, undefined, true);
-    if (typeof begun === 'string') return OCCUPIED.includes(begun) ? 'exhausted' : 'refused';
+    const connect = this.#connectorTo(server, undefined, true);
+    const begun = this.#ports[familyOf(server.address)].beginTest(connect, performance.now());
+    if (typeof begun === 'string') return begun === NO_FREE_PORT ? 'exhausted' : 'refused';
     try {
       for (let waitedMs = 0; !isConnected(begun.fd); waitedMs += TEST.pollMs) {
         if (hasFailed(begun.fd)) return 'refused';
@@ -88,7 +71,7 @@ export class Relay {
       return undefined;
     } finally {
       closeSync(begun.fd);
-      this.#free(begun.slot);
+      this.#free(server, begun.slot);
     }
   }
 
@@ -117,39 +100,26 @@ export class Relay {
     create: (options: SocketConstructorOpts) => Kind,
   ): Kind {
     const isBlocked = this.#blocked.size > 0 && this.#blocked.has(textOf(server));
-    const begun = isBlocked ? 'front_path_broken' : this.#begin(server, caller, false);
+    const begun = isBlocked ? 'front_path_broken' : this.#beginCall(server, caller);
     if (typeof begun === 'string') return create({}).destroy(errorOf(begun));
     return this.#adopt(create({ fd: begun.fd }), begun, server);
   }
 
-  /** Begins a connection from a free slot. Returns the name of the error if it cannot. */
-  #begin(server: Endpoint, caller: Endpoint | undefined, isHalfOpen: boolean): StartedConnection | string {
-    const usesIPv6 = isIPv6(server.address);
-    if (performance.now() < (this.#exhaustedUntilMs.get(usesIPv6) ?? 0)) return 'EADDRNOTAVAIL';
-    for (let step = 1; step <= TRIES; step += 1) {
-      const slot = this.#takeSlot(usesIPv6, step);
-      if (slot === undefined) break;
+  /** Begins a caller's connection from a free slot. Returns the name of the error if it cannot. */
+  #beginCall(server: Endpoint, caller: Endpoint | undefined): StartedConnection | string {
+    const connect = this.#connectorTo(server, caller, false);
+    return this.#ports[familyOf(server.address)].beginCall(connect, performance.now(), () => this.onShortage(server));
+  }
+
+  /** Returns a function that writes the ticket to a slot, and then connects from that slot. */
+  #connectorTo(server: Endpoint, caller: Endpoint | undefined, isHalfOpen: boolean): Connect {
+    return (slot) => {
       const source = sourceOf(slot);
       ticketOf(caller ?? { ...source, address: server.address }, server).copy(this.#table, slot * SLOT_BYTES);
       const fd = connectFrom(source, server, isHalfOpen);
-      if (typeof fd === 'number') return { fd, slot };
-      this.#free(slot);
-      if (!OCCUPIED.includes(fd)) return fd;
-    }
-    this.#exhaustedUntilMs.set(usesIPv6, performance.now() + EXHAUSTED_MS);
-    return 'EADDRNOTAVAIL';
-  }
-
-  /** Reserves the first free slot, starting `step` slots after the last one. Returns `undefined` if none is free. */
-  #takeSlot(usesIPv6: boolean, step: number): number | undefined {
-    let slot = nextSlot(this.#last.get(usesIPv6), usesIPv6, step);
-    for (let count = 0; this.#taken.has(slot); count += 1) {
-      if (count >= SLOTS) return undefined;
-      slot = nextSlot(slot, usesIPv6);
-    }
-    this.#last.set(usesIPv6, slot);
-    this.#taken.add(slot);
-    return slot;
+      if (typeof fd === 'string') this.#free(server, slot);
+      return fd;
+    };
   }
 
   /**
@@ -170,11 +140,11 @@ export class Relay {
     process.nextTick(poll);
     return setConnecting(true)
       .on('error', ({ code }: NodeJS.ErrnoException) => code === 'ECONNREFUSED' && this.onRefused())
-      .once('close', () => this.#free(slot));
+      .once('close', () => this.#free(server, slot));
   }
 
-  #free(slot: number): void {
+  #free(server: Endpoint, slot: number): void {
     this.#table.fill(0, slot * SLOT_BYTES, slot * SLOT_BYTES + TICKET_BYTES);
-    this.#taken.delete(slot);
+    this.#ports[familyOf(server.address)].free(slot);
   }
 }

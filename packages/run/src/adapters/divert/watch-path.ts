@@ -58,6 +58,15 @@ export class WatchedPath {
     if (this.#called.size < MOST_CALLED_ADDRESSES) this.#called.add(address);
   }
 
+  /**
+   * Records that the source ports for this address are running out, without waiting for the next test. Ignores an
+   * address that is not tested, because only a test can clear the fault.
+   */
+  recordShortage(address: string): void {
+    if (this.#called.has(address) || this.#planned.includes(address))
+      this.#record(address, { is: 'broken', fault: 'exhausted' });
+  }
+
   /** Returns the cause of a broken path in this family, or in any if none is given. `undefined` if none is broken. */
   findFault(family?: Family): string | undefined {
     for (const [address, health] of this.#health)
@@ -114,7 +123,7 @@ export class WatchedPath {
     if (fault !== undefined && !wasBroken)
       warnAbout(new RollcallError('front_path_broken', { cause: describePathFault(server, fault) }));
     if (wasBroken && health?.is === 'working') say(`the front reaches the server at ${address} again`);
-    // Do not block for `exhausted`: source ports become free all the time, so a caller may still get one.
+    // Do not block for `exhausted`: a caller can still get a spare source port.
     this.#relay.setBlocked(server, fault !== undefined && fault !== 'exhausted');
     if (health !== undefined) this.#health.set(address, health);
     else {
