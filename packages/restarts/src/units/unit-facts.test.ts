@@ -23,10 +23,17 @@ it.each([
   ],
   ['only an optional command is not installed', [command('/bin/kill', '203', 'yes'), command(PROXY, '1')], true],
   ['the program that starts the unit is not installed', [command(PROXY, '203')], true],
+  ['another program is not installed, which a start script may need', [command('/usr/sbin/nginx', '203')], true],
   ['systemd no longer knows the status', [command('/bin/kill', '0/0')], true],
 ])('interprets an unsuccessful reload if %s', (_case, commands, hasReloadFailed) => {
   const properties = { ReloadResult: 'exit-code', ExecStart: command(PROXY, '0/0'), ExecReload: commands.join('\n') };
   expect(factsOf(properties, 0, 0)).toMatchObject({ hasReloadFailed });
+});
+
+it('does not attribute a reload that could not begin to a missing command of an earlier reload', () => {
+  expect(factsOf({ ReloadResult: 'resources', ExecReload: MISSING_KILL }, 0, 0)).toMatchObject({
+    hasReloadFailed: true,
+  });
 });
 
 it('reads a long, malformed reload command of a user unit as a failed reload', () => {

@@ -111,7 +111,7 @@ export function factsOf(properties: Properties, nowMs: number, uptimeMs: number)
     runningForMs: state === 'running' ? ageOf('ActiveEnter') : 0,
     hangsForMs: state === 'starting' && properties['TimeoutStartUSec'] === 'infinity' ? ageOf('InactiveExit') : 0,
     stopMs: Math.ceil(Math.min(WEEK_MS, parseTimeLimit(properties['TimeoutStopUSec'] ?? ''))),
-    hasReloadFailed: (properties['ReloadResult'] ?? 'success') !== 'success' && !lacksReloadProgram(properties),
+    hasReloadFailed: (properties['ReloadResult'] ?? 'success') !== 'success' && !lacksSignalProgram(properties),
     canReload: properties['CanReload'] === 'yes',
     remainsActive: properties['RemainAfterExit'] === 'yes',
     startFiles: [...unitFilesOf(properties), ...environmentFilesOf(properties).map(({ pattern }) => pattern)],
@@ -120,20 +120,21 @@ export function factsOf(properties: Properties, nowMs: number, uptimeMs: number)
 
 /** The exit status with which systemd reports that it could not execute a command. */
 const EXEC_FAILED = 203;
+/** The start of a command whose program only sends a signal. No unit needs such a program to start. */
+const SIGNAL_COMMAND = /^\{ path=(?:\S*\/)?(?:kill|pkill|killall) ; /;
 
 /**
- * Returns whether the last reload failed only because systemd could not execute its command, such as `/bin/kill` on a
- * host without procps. That says nothing about the unit's configuration. Returns false if the missing program is the
- * one that starts the unit, because a restart would then fail too.
+ * Returns whether the last reload failed only because the program that sends its signal is not installed, such as
+ * `/bin/kill` on a host without procps. That says nothing about the unit's configuration. If any other program is
+ * missing, a restart might fail too.
  */
-function lacksReloadProgram({ ExecReload = '', ExecStart = '' }: Properties): boolean {
+function lacksSignalProgram({ ExecReload = '', ReloadResult }: Properties): boolean {
+  if (ReloadResult !== 'exit-code') return false;
   // Each line looks like `{ path=PROGRAM ; argv[]=… ; status=N }`. The owner of a user unit controls this text, so avoid
   // patterns that backtrack.
   const statusOf = (command: string): number => Number.parseInt(command.slice(command.lastIndexOf('=') + 1), 10);
   const required = ExecReload.split('\n').filter((command) => command.includes(' ; ignore_errors=no ; '));
   // A reload stops at its first failure, so any later status belongs to an earlier reload.
   const failed = required.find((command) => statusOf(command) !== 0);
-  if (failed === undefined || statusOf(failed) !== EXEC_FAILED) return false;
-  const [program = ''] = failed.split('argv[]=', 1);
-  return !ExecStart.includes(program);
+  return failed !== undefined && statusOf(failed) === EXEC_FAILED && SIGNAL_COMMAND.test(failed);
 }
