@@ -66,7 +66,7 @@ export function diagnoseKernel({ hasTcpTimestamps }: ObservedKernel): Finding[] 
     {
       code: 'tcp_timestamps_off',
       about: 'net.ipv4.tcp_timestamps',
-      text: 'Without TCP timestamps, a front cannot reuse a source port for a minute. It can then open only about 68 connections a second for IPv6, and 478 for IPv4. To make the fix permanent, also correct this setting in /etc/sysctl.d.',
+      text: 'Without TCP timestamps, a front cannot reuse a source port for a minute. It can then open only about 64 connections a second for IPv6, and 448 for IPv4, before it runs short of ports. To make the fix permanent, also correct this setting in /etc/sysctl.d.',
       remedy: 'sysctl -w net.ipv4.tcp_timestamps=1',
     },
   ];

@@ -37,6 +37,11 @@ export function updateHealth(last: PathHealth | undefined, { fault, hasBacklog }
   return last?.is === 'working' ? { is: 'suspect' } : { is: 'broken', fault };
 }
 
+/** Returns whether no connection can succeed on a path. With `exhausted`, a connection can still get a spare port. */
+export function isBlocking(health: PathHealth | undefined): boolean {
+  return health?.is === 'broken' && health.fault !== 'exhausted';
+}
+
 /**
  * Returns whether a failed test only shows that this host does not use IPv6, as when its firewall drops all of it. Without
  * another IPv6 address, a caller would connect from `::1` to `::1` as the test does, and would fail without a front too.

@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest';
-import { NO_FREE_PORT, SourcePorts } from './source-ports.ts';
+import { SourcePorts } from './source-ports.ts';
 
 /** Like Linux without TCP timestamps, refuses a port for a minute after its last connection. */
 function kernelWithoutTimestamps() {
@@ -27,23 +27,28 @@ it.for([
 
   expect(countServed(regular)).toBe(regular);
   expect(onShortage).not.toHaveBeenCalled();
-  expect(ports.beginTest(connectAt(0), 0)).toBe(NO_FREE_PORT);
+  expect(ports.beginTest(connectAt(0), 0)).toBe('EADDRNOTAVAIL');
   expect(countServed(spare + 5)).toBe(spare);
   expect(onShortage).toHaveBeenCalledTimes(spare + 5);
   expect(ports.beginTest(connectAt(60_000), 60_000)).toHaveProperty('slot');
 });
 
-it('keeps a connection open from every port before it reports a shortage', () => {
-  const ports = new SourcePorts(true);
-  const onShortage = vi.fn();
-  const call = () => ports.beginCall(() => 3, 0, onShortage);
-  expect(Array.from({ length: 4_096 }, call)).toEqual(Array.from({ length: 4_096 }, (_, slot) => ({ fd: 3, slot })));
-  expect(onShortage).not.toHaveBeenCalled();
-  expect(call()).toBe(NO_FREE_PORT);
-  expect(onShortage).toHaveBeenCalledOnce();
-  ports.free(7);
-  expect(call()).toEqual({ fd: 3, slot: 7 });
-});
+it.for([undefined, 176])(
+  'opens a connection from every port without a shortage, if another program uses %s',
+  (foreign) => {
+    const ports = new SourcePorts(true);
+    const connect = (slot: number) => (slot === foreign ? 'EADDRINUSE' : 3);
+    const call = (nowMs: number) => ports.beginCall(connect, nowMs, () => expect.unreachable());
+    const count = foreign === undefined ? 4_096 : 4_095;
+    const slots = Array.from({ length: count }, (_, at) => call(at * 1_000)).map(
+      (one) => (one as { slot: number }).slot,
+    );
+    expect(new Set(slots.filter(Number.isInteger)).size).toBe(count);
+    expect(call(5_000_000)).toBe('EADDRINUSE');
+    ports.free(4_000);
+    expect(ports.beginTest(connect, 5_000_000)).toEqual({ fd: 3, slot: 4_000 });
+  },
+);
 
 it('returns any other error without trying another port', () => {
   const connect = vi.fn(() => 'ENETUNREACH');

@@ -8,10 +8,12 @@
  */
 import { nextSlot, type SlotRange, slotsOf } from './slots.ts';
 
-/** The error for a connection that has found no free source port. */
-export const NO_FREE_PORT = 'EADDRNOTAVAIL';
-/** The errors for a source port that the kernel has reserved, or that another program is using. */
-const OCCUPIED = ['EADDRINUSE', NO_FREE_PORT];
+/** The error for a source port that the kernel has reserved after its last connection. */
+const RESERVED = 'EADDRNOTAVAIL';
+/** The error for a source port that has an open connection, or that another program is using. */
+const IN_USE = 'EADDRINUSE';
+/** The errors of a connection that has found no free source port. */
+export const OCCUPIED: readonly string[] = [RESERVED, IN_USE];
 /** The share of an address family's ports that is spare. */
 const SPARE_SHARE = 1 / 16;
 /**
@@ -44,21 +46,21 @@ export class SourcePorts {
 
   /**
    * Begins a test connection from a free port, and returns it, or the name of the error. A test uses a spare port only
-   * while every regular port has an open connection, so it fails for as long as a shortage lasts.
+   * if the regular ports are all in use. If the kernel has reserved them, it fails for as long as that shortage lasts.
    */
   beginTest(connect: Connect, nowMs: number): StartedConnection | string {
-    return (this.#regular.isFull ? this.#spare : this.#regular).search(connect, nowMs);
+    const begun = this.#regular.search(connect, nowMs);
+    return begun === IN_USE ? this.#spare.search(connect, nowMs) : begun;
   }
 
   /**
-   * Begins a caller's connection from a free port, and returns it, or the name of the error. If a test would find no
-   * port, it calls `onShortage`, and then tries the spare ports.
+   * Begins a caller's connection from a free port, and returns it, or the name of the error. If the kernel has reserved
+   * the regular ports, it calls `onShortage` before it tries the spare ports.
    */
   beginCall(connect: Connect, nowMs: number, onShortage: () => void): StartedConnection | string {
-    const begun = this.beginTest(connect, nowMs);
-    if (begun !== NO_FREE_PORT) return begun;
-    onShortage();
-    return this.#spare.search(connect, nowMs);
+    const begun = this.#regular.search(connect, nowMs);
+    if (begun === RESERVED) onShortage();
+    return begun === RESERVED || begun === IN_USE ? this.#spare.search(connect, nowMs) : begun;
   }
 
   /** Makes the slot of a closed connection available again. */
@@ -74,19 +76,21 @@ class SlotPool {
   /** The slots that have an open connection. */
   readonly #taken = new Set<number>();
   #last: number | undefined;
-  #exhaustedUntilMs = 0;
+  /** The result of the last search that has found no free port. */
+  #exhausted = { error: IN_USE, untilMs: 0 };
 
   constructor(range: SlotRange) {
     this.#range = range;
   }
 
-  get isFull(): boolean {
-    return this.#taken.size === this.#range.end - this.#range.first;
-  }
-
-  /** Calls `connect` with one slot after another, until one is not occupied. Returns the connection or the error. */
+  /**
+   * Calls `connect` with one slot after another, until one is not occupied. Returns the connection or the error. If all
+   * are occupied, the error is `RESERVED` if the kernel has reserved any of them, and otherwise `IN_USE`.
+   */
   search(connect: Connect, nowMs: number): StartedConnection | string {
-    if (this.isFull || nowMs < this.#exhaustedUntilMs) return NO_FREE_PORT;
+    if (this.#taken.size === this.#range.end - this.#range.first) return IN_USE;
+    if (nowMs < this.#exhausted.untilMs) return this.#exhausted.error;
+    let error = IN_USE;
     for (let step = 1; step <= TRIES; step += 1) {
       let slot = nextSlot(this.#last, this.#range, step);
       while (this.#taken.has(slot)) slot = nextSlot(slot, this.#range);
@@ -97,9 +101,10 @@ class SlotPool {
         return { fd, slot };
       }
       if (!OCCUPIED.includes(fd)) return fd;
+      if (fd === RESERVED) error = RESERVED;
     }
-    this.#exhaustedUntilMs = nowMs + EXHAUSTED_MS;
-    return NO_FREE_PORT;
+    this.#exhausted = { error, untilMs: nowMs + EXHAUSTED_MS };
+    return error;
   }
 
   free(slot: number): void {

@@ -159,8 +159,11 @@ export class Beside {
   /**
    * Treats the path to this address as broken, because its source ports are running out. If the front's role allows it,
    * new callers bypass the front from now on, which leaves the spare ports to the callers that it has already accepted.
+   * Does nothing while the agent restarts or reloads the server, because no test would clear the fault before the agent
+   * needs the front's evidence about the new run.
    */
   recordShortage({ address, port }: Endpoint): void {
+    if (['drain', 'restart', 'reload'].includes(this.#view().order?.step ?? '')) return;
     const watched = this.#parts.ports.find((one) => one.port === port);
     watched?.path.recordShortage(address);
     watched?.distrust();

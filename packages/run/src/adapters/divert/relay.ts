@@ -9,7 +9,7 @@ import { isIPv6, type Socket, type SocketConstructorOpts } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { familyOf, type PathFault } from '../../divert/path.ts';
 import { type Endpoint, SLOT_BYTES, sourceOf, TICKET_BYTES, ticketOf } from '../../divert/slots.ts';
-import { type Connect, NO_FREE_PORT, SourcePorts, type StartedConnection } from '../../divert/source-ports.ts';
+import { type Connect, OCCUPIED, SourcePorts, type StartedConnection } from '../../divert/source-ports.ts';
 import type { Address } from '../../plan.ts';
 import { connectFrom, hasFailed, isConnected, isLocalAddress } from './sockets.ts';
 
@@ -61,7 +61,7 @@ export class Relay {
     if (isIPv6(server.address) && !isLocalAddress('::1')) return 'no_source';
     const connect = this.#connectorTo(server, undefined, true);
     const begun = this.#ports[familyOf(server.address)].beginTest(connect, performance.now());
-    if (typeof begun === 'string') return begun === NO_FREE_PORT ? 'exhausted' : 'refused';
+    if (typeof begun === 'string') return OCCUPIED.includes(begun) ? 'exhausted' : 'refused';
     try {
       for (let waitedMs = 0; !isConnected(begun.fd); waitedMs += TEST.pollMs) {
         if (hasFailed(begun.fd)) return 'refused';

@@ -23,6 +23,7 @@ it('reports a shortage of source ports immediately, until a test succeeds', asyn
 
   path.recordShortage('127.0.0.1');
   expect(path.findFault('IPv4')).toContain('no source port is free');
+  expect(path.isBlockedAt('127.0.0.1')).toBe(false);
   expect(relay.setBlocked).not.toHaveBeenCalledWith(expect.anything(), true);
   await path.testIfDue();
   expect(path.findFault()).toBeUndefined();

@@ -10,6 +10,7 @@ import {
   describePathFault,
   type Family,
   familyOf,
+  isBlocking,
   isUnusedIPv6,
   type PathHealth,
   toReachable,
@@ -75,9 +76,9 @@ export class WatchedPath {
     return undefined;
   }
 
-  /** Returns whether the tests have found the path to this address broken. */
-  isBrokenAt(address: string): boolean {
-    return this.#health.get(address)?.is === 'broken';
+  /** Returns whether the path to this address is so broken that no connection can succeed. */
+  isBlockedAt(address: string): boolean {
+    return isBlocking(this.#health.get(address));
   }
 
   /**
@@ -123,8 +124,7 @@ export class WatchedPath {
     if (fault !== undefined && !wasBroken)
       warnAbout(new RollcallError('front_path_broken', { cause: describePathFault(server, fault) }));
     if (wasBroken && health?.is === 'working') say(`the front reaches the server at ${address} again`);
-    // Do not block for `exhausted`: a caller can still get a spare source port.
-    this.#relay.setBlocked(server, fault !== undefined && fault !== 'exhausted');
+    this.#relay.setBlocked(server, isBlocking(health));
     if (health !== undefined) this.#health.set(address, health);
     else {
       this.#health.delete(address);

@@ -65,9 +65,9 @@ export class WatchedPort {
     return FAMILIES.some((family) => this.#arrivals[family].quietPolls > LOST_AFTER_POLLS);
   }
 
-  /** The path is broken at the address where the front asks whether the server is ready. */
+  /** No connection can succeed at the address where the front asks whether the server is ready. */
   get isCutOff(): boolean {
-    return this.path.isBrokenAt(this.#own.address);
+    return this.path.isBlockedAt(this.#own.address);
   }
 
   /** A connection has come through the diversion in each family that the server has. */
