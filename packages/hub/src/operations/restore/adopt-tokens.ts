@@ -114,13 +114,13 @@ async function adopt(
   actor: Actor,
 ): Promise<AdoptTokensAnswer> {
   const { send } = body;
-  // Drop an expired second version. Hosts that are ahead keep accepting it, and adopting only the other one removes it.
-  const isExpired = ({ digest }: VersionRecord) => (hub.trust.expiryOf(digest) ?? Number.NaN) <= hub.clock.now();
-  const offered = readOffered(hub, secret, body).filter((one) => one.version === send || !isExpired(one));
-  const second = offered.find(({ version }) => version !== send);
+  const ofHost = readOffered(hub, secret, body);
   const confirmations = await transact(hub.db, async (tx) => {
     await readSecret(hub, tx, secret);
     const before = await listVersions(tx, hub.vault, secret);
+    // Hosts that are ahead keep accepting a version that is no longer valid. Adopting only the other one removes it.
+    const offered = ofHost.filter((one) => one.version === send || !isNoLongerValid(hub, one, before));
+    const second = offered.find(({ version }) => version !== send);
     const rotations = await listRotationsOf(tx, hub.vault, secret);
     const compared = offered.map((version) => ({
       version: version.version,
@@ -169,6 +169,22 @@ async function adopt(
   }).catch((error: unknown) => throwWithEnding(hub, secret, withHintForKey(hub, secret, error)));
   await refresh(hub);
   return { ...(await showSecret(hub, hub.db, secret)), confirmations };
+}
+
+/**
+ * Returns whether a version has expired, or was disabled after the backup. A version that was already disabled in the
+ * backup does not count, because an operator may have enabled it again since.
+ */
+function isNoLongerValid(
+  { trust, clock }: Basics,
+  { digest }: VersionRecord,
+  stored: readonly VersionRecord[],
+): boolean {
+  const hasExpired = (trust.expiryOf(digest) ?? Number.NaN) <= clock.now();
+  const isRefused = refusalAt(trust.record.versions.get(encodeHex(digest)), clock.now()) !== null;
+  const inBackup = stored.find((one) => equalBytes(one.digest, digest));
+  const wasDisabled = inBackup !== undefined && inBackup.disabledAtMs !== null && inBackup.enabledUntilMs === null;
+  return hasExpired || (isRefused && !wasDisabled);
 }
 
 /**

@@ -166,6 +166,18 @@ it('keeps the deadline of a lost rotation after a leak, and does not make the le
   await expectEndIn(HOUR_MS);
 });
 
+it('adopts only the new version if the hub had disabled the old one, and no host had learned of that', async () => {
+  backUp();
+  await rotate();
+  const token = newToken();
+  await restore();
+  await acceptRestore(hub, operator);
+  expect([await adopt(token, 1), await adopt(token)]).toEqual(['tokens_mismatch', 'done']);
+  expect([await probeHub(hub, token), await probeHub(hub, OLD_TOKEN)]).toEqual(['accepted', 'refused']);
+  await heartbeats();
+  expect(accepted()).toEqual([2]);
+});
+
 it.each([
   ['fleet', 0],
   ['fleet', 2 * HOUR_MS],
