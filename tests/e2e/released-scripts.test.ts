@@ -12,14 +12,17 @@ import { freePort } from './harness/fleet.ts';
 import { useFleet } from './harness/use-fleet.ts';
 import { whileAdvancing } from './release-data/archive.ts';
 
-/** In every release, only a running rotation has a verdict. This one can end before the hub responds. */
-const ENDED_FIRST = 'run rotation retire master --now --exclude web cron --yes .json.verdict: removed';
+const removedAtRetire = (field: string): string =>
+  `run rotation retire master --now --exclude web cron --yes .json.${field}: removed`;
+/** In every release, only a running rotation has these fields. This rotation can finish before the hub responds. */
+const ONLY_WHILE_RUNNING = ['verdict', 'outlook', 'actions'].map(removedAtRetire);
 
 for (const [script, names] of Map.groupBy(releaseNames, scriptOf)) {
   it(`runs the script of ${names.join(' and ')}`, { timeout: 900_000 }, async () => {
     const today = await runScript(script, mainFile);
     const breaks = names.flatMap((name) => withoutLosses(name, findBreaks(readRecord(name, 'observed'), today)));
-    expect(breaks.filter((line) => line !== ENDED_FIRST)).toEqual([]);
+    const hasFinishedFirst = breaks.includes(removedAtRetire('verdict'));
+    expect(breaks.filter((line) => !(hasFinishedFirst && ONLY_WHILE_RUNNING.includes(line)))).toEqual([]);
   });
 }
 
