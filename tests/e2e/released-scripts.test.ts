@@ -14,7 +14,7 @@ import { whileAdvancing } from './release-data/archive.ts';
 
 const removedAtRetire = (field: string): string =>
   `run rotation retire master --now --exclude web cron --yes .json.${field}: removed`;
-/** In every release, only a running rotation has these fields. This rotation can finish before the hub responds. */
+/** The recorded releases omit these fields for a finished rotation. This one can finish before the hub responds. */
 const ONLY_WHILE_RUNNING = ['verdict', 'outlook', 'actions'].map(removedAtRetire);
 
 for (const [script, names] of Map.groupBy(releaseNames, scriptOf)) {

@@ -33,9 +33,9 @@ it.for([
   expect(ports.beginTest(connectAt(60_000), 60_000)).toHaveProperty('slot');
 });
 
-it.for([undefined, 176])(
-  'opens a connection from every port without a shortage, if another program uses %s',
-  (foreign) => {
+it.for([{}, { foreign: 176 }])(
+  'opens a connection from every port that no other program uses, and reports no shortage: %j',
+  ({ foreign }) => {
     const ports = new SourcePorts(true);
     const connect = (slot: number) => (slot === foreign ? 'EADDRINUSE' : 3);
     const call = (nowMs: number) => ports.beginCall(connect, nowMs, () => expect.unreachable());

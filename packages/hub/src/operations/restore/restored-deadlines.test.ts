@@ -12,7 +12,7 @@ import { checkHosts } from '../../monitoring/health/host-checks.ts';
 import { versionValues } from '../../monitoring/metrics/rotation-values.ts';
 import { findRotation } from '../../secrets/rotation/rotations.ts';
 import type { StartInput } from '../../secrets/rotation/rotator.ts';
-import { enableVersion } from '../manage-secrets/disabled-versions.ts';
+import { enableVersion, endEnabledVersion } from '../manage-secrets/disabled-versions.ts';
 import { evaluateRefused, showSecret } from '../manage-secrets/show-secret.ts';
 import { setDeadline } from '../rotate/change-rotation.ts';
 import { importToken, OLD_TOKEN, probeHub, rotateSecret } from '../rotate/rotation.fixture.ts';
@@ -176,6 +176,17 @@ it('adopts only the new version if the hub had disabled the old one, and no host
   expect([await probeHub(hub, token), await probeHub(hub, OLD_TOKEN)]).toEqual(['accepted', 'refused']);
   await heartbeats();
   expect(accepted()).toEqual([2]);
+});
+
+it('refuses to adopt if the hosts accept a second version that was already disabled in the backup', async () => {
+  await rotate();
+  backUp();
+  await enable(HOUR_MS);
+  await heartbeats();
+  await endEnabledVersion(hub, 'fleet', 1, operator);
+  await restore();
+  await acceptRestore(hub, operator);
+  expect(await adopt(newToken())).toBe('tokens_mismatch');
 });
 
 it.each([
