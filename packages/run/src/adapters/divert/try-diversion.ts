@@ -1,5 +1,5 @@
 /** Finds out whether this host can divert, with a real connection to a server of its own on loopback. */
-import { once } from 'node:events';
+import { on } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer, type Server, Socket } from 'node:net';
 import type { ErrorCode } from '@rollcall/core/errors';
@@ -25,12 +25,11 @@ export interface DiversionFailure {
 /** Resolves to the reason if it cannot. Needs root, and leaves nothing behind. */
 export async function tryDiversion(): Promise<DiversionFailure | undefined> {
   using cleanup = new DisposableStack();
-  const serve = (fd: number): Server => cleanup.adopt(createServer().listen({ fd }), (one) => one.close());
-  const arrive = async (at: Server, socket: Socket): Promise<string> => {
-    const own = (one: Socket): Socket => cleanup.adopt(one, () => one.destroy()).on('error', () => undefined);
+  const own = (socket: Socket): Socket => cleanup.adopt(socket, () => socket.destroy()).on('error', () => undefined);
+  const serve = (fd: number): Server => cleanup.adopt(createServer(own).listen({ fd }), (one) => one.close());
+  const arrive = (at: Server, socket: Socket): Promise<string> => {
     own(socket);
-    const [accepted] = (await once(at, 'connection', { signal: AbortSignal.timeout(WAIT_MS) })) as [Socket];
-    return unmapped(own(accepted).remoteAddress ?? '');
+    return nextCallerAt(at);
   };
   try {
     const server = openListener();
@@ -62,4 +61,15 @@ export async function tryDiversion(): Promise<DiversionFailure | undefined> {
       cause: `a test connection to 127.0.0.1 did not arrive (${cause}), as if a firewall or an address filter blocks loopback`,
     };
   }
+}
+
+/**
+ * Resolves to the address of the next caller that the server accepts, and rejects if none arrives within 10 seconds.
+ * Skips connections that were already reset. On an overloaded host, the half-open connection of `Relay.test` can
+ * complete its handshake, and then waits in the server's backlog.
+ */
+export async function nextCallerAt(server: Server): Promise<string> {
+  const connections = on(server, 'connection', { signal: AbortSignal.timeout(WAIT_MS) }) as AsyncIterable<[Socket]>;
+  for await (const [{ remoteAddress }] of connections) if (remoteAddress !== undefined) return unmapped(remoteAddress);
+  return '';
 }
