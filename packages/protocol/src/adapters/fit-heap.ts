@@ -17,10 +17,15 @@ const SMALL_YOUNG_BYTES = 3 * 1_048_576;
  */
 const SHRINK_DELAY_MS = { loaded: 3_600_000, otherwise: 8_000 };
 /**
- * V8's best compiler can need 16 MB for one function, and the allocator keeps that. Without the second flag, code from a quiet
- * time would not count its calls, and stay slow under load.
+ * V8's best compiler, Turbofan, can need 16 MB for one function, and the allocator keeps that. The second best, Maglev,
+ * needs 28 MB for the largest schema validator, so a quiet process does not optimize any function whose name begins
+ * with `validate`, as the names of Ajv's generated validators do. Without the budget checks, code from a quiet time
+ * would not count its calls, and stay slow under load.
  */
-const COMPILER = { loaded: '--turbofan', otherwise: '--no-turbofan --force-emit-interrupt-budget-checks' };
+const COMPILER = {
+  loaded: '--turbofan --maglev-filter=*',
+  otherwise: '--no-turbofan --force-emit-interrupt-budget-checks --maglev-filter=-validate*',
+};
 
 /** A slowly growing heap gives V8 no reason to collect it. */
 const SPARE_BYTES = 8 * 1_048_576;
