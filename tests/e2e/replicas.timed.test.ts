@@ -1,5 +1,6 @@
 /**
- * Rotates a shared token under faults. `replica-faults.test.ts` and `replica-rotations.test.ts` add the other keys.
+ * Rotates a shared token under faults. `replica-faults.test.ts` and `replica-rotations.timed.test.ts`
+ * add the other keys.
  * `database-faults.test.ts` adds PgBouncer, a restart and a failover, and `bench/reconnect.ts` has 5,000 hosts.
  */
 import { version } from '@rollcall/protocol';

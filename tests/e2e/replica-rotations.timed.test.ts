@@ -1,4 +1,7 @@
-/** Rotations while a load balancer moves the agents between two replicas that differ in clock or version. */
+/**
+ * Rotations while a load balancer moves the agents between two replicas that differ in clock or version. The balancer
+ * closes each connection after 1.5 seconds, so a certificate request that takes longer on a busy machine never succeeds.
+ */
 
 import { type HubKeysAnswer, version } from '@rollcall/protocol';
 import { afterAll, describe, expect, it } from 'vitest';
