@@ -10,11 +10,21 @@ export interface Redactor {
   readonly redact: (text: string) => string;
 }
 
-/** Returns `before` if it has the same values, because most steps of a rotation change none. */
+/**
+ * Returns a redactor for the values of all versions. Returns `before` if it has the same values, because most steps of
+ * a rotation change none.
+ */
 export function redactorOf(secrets: readonly SecretRows[], before?: Redactor): Redactor {
   const values = secrets.flatMap((rows) => rows.versions.flatMap(({ value }) => value ?? []));
-  if (before?.values.length === values.length && values.every((value, at) => value === before.values[at]))
-    return before;
+  const isUnchanged = before?.values.length === values.length && values.every((one, at) => one === before.values[at]);
+  return isUnchanged ? before : createLazyRedactor(values);
+}
+
+/**
+ * Returns a redactor that prepares its search at its first use. This must stay outside `redactorOf`. Closures in one
+ * function share their variables, so each redactor would keep `before`, and thereby all earlier values, in memory.
+ */
+function createLazyRedactor(values: readonly SecretBytes[]): Redactor {
   let redact: Redactor['redact'] | undefined;
   return {
     values,
