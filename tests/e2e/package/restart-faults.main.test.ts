@@ -85,9 +85,9 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 1_200_000, conc
     tied.inject('crashes-at-start');
     await program.secret.rotate();
     await expectBlocked(program, /run_tied_unit_down/);
+    await web1.waitForFailedRetry(`${program.name}.service`, `${tied.name}.service`);
     // The restart, its rollback, and the first retry.
-    await vi.waitFor(() => expect(tied.listStarts()).toHaveLength(3), { timeout: 300_000, interval: 1_000 });
-    await sleep(WATCH_MS);
+    expect(tied.listStarts()).toHaveLength(3);
     await web1.run(`systemctl stop ${tied.name}; systemctl reset-failed ${tied.name}`);
     await expectRotated(program);
     expect([program.listStarts(), tied.listStarts().length]).toEqual([['new', 'old', 'new'], 3]);
@@ -118,6 +118,9 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 1_200_000, conc
 
     it('continues without that unit if an operator stops it', async () => {
       const { program, tied } = await blockRotation('unbound');
+      // The agent would miss a stop that coincides with its retry.
+      await web1.waitForFailedRetry(`${program.name}.service`, `${tied.name}.service`);
+      await web1.waitForOutput(`systemctl show -P SubState ${tied.name}`, /auto-restart/);
       await web1.run(`systemctl stop ${tied.name}`);
       await expectRotated(program);
       expect(await web1.run(`systemctl show -P ActiveState ${tied.name}`)).toBe('inactive');

@@ -1,7 +1,9 @@
 /** Hosts with the Debian package. The first runs the hub, and all share its network, so each program needs its own port. */
+import { hash } from 'node:crypto';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import type { UnitMemory } from '@rollcall/restarts/internal/units';
 import { prepareImage } from '../../../field/harness/image.ts';
 import { exchange } from '../../harness/exchange.ts';
 import { limitConcurrency } from '../../harness/limit-concurrency.ts';
@@ -100,6 +102,20 @@ export class Host {
   async waitForLoggedState(unit: string, state: string): Promise<void> {
     const lines = `journalctl -u rollcall-agent -o cat | grep -F '"unit":"${unit}"' | grep -F '"state":'`;
     await this.waitForOutput(`${lines} | tail -n 1`, new RegExp(`"state":"${state}"`));
+  }
+
+  /**
+   * Waits until the agent has retried a tied unit of the connected `unit`, and has seen it fail again. The next retry is
+   * then minutes away. No command shows this moment, so the wait reads the agent's record of the unit.
+   */
+  async waitForFailedRetry(unit: string, tiedUnit: string): Promise<void> {
+    const path = `/var/lib/rollcall-agent/connected-${hash('sha256', unit).slice(0, 16)}.json`;
+    const hasFailedAgain = (): boolean => {
+      const { state, tiedStates } = JSON.parse(this.read(path)).record.memory as UnitMemory;
+      return state.name === 'failed' && state.failure.count > 1 && tiedStates?.[tiedUnit] === 'failed';
+    };
+    const options = { withinMs: PATIENCE_MS, everyMs: 1_000, story: () => this.read(path) };
+    await waitUntil(`the agent has seen a retry of ${tiedUnit} fail`, hasFailedAgain, options);
   }
 
   takePort(): number {
