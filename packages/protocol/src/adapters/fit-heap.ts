@@ -6,8 +6,14 @@ import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'n
 import { runInNewContext } from 'node:vm';
 
 const SAMPLE_MS = 2_000;
-/** A third of one core. */
-const BUSY_CPU_MS = SAMPLE_MS / 3;
+/** The processor time in each sample that does not count as load: a third of one core. */
+const QUIET_CPU_MS = SAMPLE_MS / 3;
+/**
+ * A process is loaded once its processor time above `QUIET_CPU_MS` adds up to this much. With a whole core, that takes
+ * four seconds. A short burst, such as a step of a rotation or a full collection, stays below it. That matters because
+ * even a moment of load costs about 25 MB, of which the allocator keeps a part.
+ */
+const LOADED_EXCESS_MS = 2_000;
 const LARGE_OLD_BYTES = 64 * 1_048_576;
 /** The capacity doubles, so it stops at 4 MB. The young generation has two halves of that size. */
 const SMALL_YOUNG_BYTES = 3 * 1_048_576;
@@ -34,12 +40,12 @@ const SAMPLES_BETWEEN_SHRINKS = 60;
 let isStarted = false;
 let collect: NodeJS.GCFunction | undefined;
 
-/** Applies to the whole process. Further calls do nothing. */
+/** Starts to adjust V8's heap and compilers to the load of this process. Further calls do nothing. */
 export function fitHeapToLoad(): void {
   if (isStarted) return;
   isStarted = true;
   let before = process.cpuUsage();
-  let wasBusy = false;
+  let excessMs = 0;
   let flags = '';
   let quietSamples = 0;
   let shrunkBytes = 0;
@@ -48,9 +54,8 @@ export function fitHeapToLoad(): void {
     // Not its size, which halves whenever V8 releases the unused half, and would allow another doubling.
     const young = spaces.get('new_space');
     const youngCapacity = (young?.space_used_size ?? 0) + (young?.space_available_size ?? 0);
-    const isBusy = process.cpuUsage(before).user / 1_000 >= BUSY_CPU_MS;
-    // One busy sample can be the start, or one large request.
-    const isLoaded = (isBusy && wasBusy) || (spaces.get('old_space')?.space_size ?? 0) >= LARGE_OLD_BYTES;
+    excessMs = addExcess(excessMs, process.cpuUsage(before).user / 1_000);
+    const isLoaded = excessMs >= LOADED_EXCESS_MS || (spaces.get('old_space')?.space_size ?? 0) >= LARGE_OLD_BYTES;
     const growth = isLoaded || youngCapacity < SMALL_YOUNG_BYTES ? 2 : 1;
     const delayMs = isLoaded ? SHRINK_DELAY_MS.loaded : SHRINK_DELAY_MS.otherwise;
     const compiler = isLoaded ? COMPILER.loaded : COMPILER.otherwise;
@@ -62,9 +67,17 @@ export function fitHeapToLoad(): void {
       shrinkHeap();
       [quietSamples, shrunkBytes] = [0, getHeapStatistics().total_heap_size];
     }
-    wasBusy = isBusy;
     before = process.cpuUsage();
   }, SAMPLE_MS).unref();
+}
+
+/**
+ * Returns the excess processor time after a sample that used `cpuMs`. A quiet sample reduces it. A sample counts as at
+ * most one core, so that the start of the process or one large request is never enough to count as load.
+ */
+function addExcess(excessMs: number, cpuMs: number): number {
+  const sum = excessMs + Math.min(cpuMs, SAMPLE_MS) - QUIET_CPU_MS;
+  return Math.min(Math.max(sum, 0), LOADED_EXCESS_MS);
 }
 
 /** Collects all garbage, and returns the free pages to the system. It pauses the process, so it suits only a small heap. */
