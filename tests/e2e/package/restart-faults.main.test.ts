@@ -109,8 +109,9 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 1_200_000, conc
 
     it('starts that unit again after a crash of the main unit has canceled its automatic restart', async () => {
       const { program, tied, repair } = await blockRotation('bound');
-      await web1.run('systemctl kill --signal=KILL bound');
-      await web1.waitForOutput(`systemctl show -P ActiveState ${tied.name}`, /^inactive/);
+      // Poll on the host, because the agent's next retry may start the unit again within seconds.
+      await web1.run(`systemctl kill --signal=KILL bound
+        timeout 300 sh -c 'until systemctl show -P ActiveState ${tied.name} | grep -qx inactive; do sleep 0.1; done'`);
       repair();
       await expectRotated(program);
       expect(await tied.request('/has')).toBe('200');
