@@ -114,7 +114,7 @@ export class Host {
       const { state, tiedStates } = JSON.parse(this.read(path)).record.memory as UnitMemory;
       return state.name === 'failed' && state.failure.count > 1 && tiedStates?.[tiedUnit] === 'failed';
     };
-    const options = { withinMs: PATIENCE_MS, everyMs: 1_000, story: () => this.read(path) };
+    const options = { withinMs: 300_000, everyMs: 1_000, story: () => this.read(path) };
     await waitUntil(`the agent has seen a retry of ${tiedUnit} fail`, hasFailedAgain, options);
   }
 
