@@ -1,4 +1,3 @@
-import { firstOf } from '../e2e/harness/sweep.ts';
 import { adopt } from './adopt/member.ts';
 import { aria2 } from './aria2/member.ts';
 import { compose } from './compose/member.ts';
@@ -45,6 +44,3 @@ export const unaidedMembers: ReadonlyMap<string, Member> = new Map(
     run ? [[`${name}-unaided`, { ...member, isShortWithoutConda: false, run }] as const] : [],
   ),
 );
-
-/** Each member takes minutes to install and boot, so the tests are a sweep whose sample is `django`. */
-export const testedMembers: readonly (readonly [string, Member])[] = firstOf([...members, ...unaidedMembers]);

@@ -1,6 +1,5 @@
 /** The recipes of each release as members, such as `0.5.0-guides-upgraded`. The scripts of a folder share their hosts. */
 import { releases } from '../../e2e/harness/previous-release.ts';
-import { sweepsAll } from '../../e2e/harness/sweep.ts';
 import { django } from '../django/member.ts';
 import type { Member } from '../harness/member.ts';
 import { followScripts } from './follow-scripts.ts';
@@ -68,10 +67,8 @@ export const releasedMembers: ReadonlyMap<string, Member> = new Map(
 );
 
 const guides = [...releasedMembers.keys()].filter((name) => name.includes('-guides-')).sort();
-/** The oldest command lines with today's package, and the upgrade from the newest release. */
-const sample = [guides.find((name) => name.endsWith('-fresh')), guides.findLast((name) => name.endsWith('-upgraded'))];
-
-/** A sweep, because each member takes minutes. */
-export const testedReleasedMembers: readonly (readonly [string, Member])[] = [...releasedMembers].filter(
-  ([name]) => sweepsAll || sample.includes(name),
-);
+/** The members that CI runs: the oldest command lines with today's package, and the upgrade from the newest release. */
+export const releasedSample: readonly string[] = [
+  guides.findLast((name) => name.endsWith('-upgraded')),
+  guides.find((name) => name.endsWith('-fresh')),
+].filter((name) => name !== undefined);

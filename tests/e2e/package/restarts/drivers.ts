@@ -2,7 +2,7 @@
  * Describes the four ways in which Rollcall restarts a program to give it a new token: as a connected systemd unit, as
  * a Compose container, under the `rollcall run` wrapper, and through the `restart_unit` setting of a token file. Each
  * driver sets up a test program as an operator would, and declares how its behavior differs from the others.
- * `restart-contract.main.test.ts` and `restart-kills.test.ts` run their cases for every driver.
+ * `restart-contract.main.test.ts` and `restart-kills.alone.test.ts` run their cases for every driver.
  */
 import type { Host } from './host.ts';
 import { Program } from './program.ts';

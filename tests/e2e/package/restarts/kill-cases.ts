@@ -1,7 +1,7 @@
 /**
- * The cases of `restart-kills.test.ts`. Each case brings the restart of a program into one state, kills the agent, and
- * checks what the next agent does. Most cases keep the restart in that state with a gate, which is a point at which the
- * test program waits until the test lets it continue. The cases run for each restart method in `drivers.ts`.
+ * The cases of `restart-kills.alone.test.ts`. Each case brings the restart of a program into one state, kills the
+ * agent, and checks what the next agent does. Most cases keep the restart in that state with a gate, which is a point at
+ * which the test program waits until the test lets it continue. The cases run for each restart method in `drivers.ts`.
  */
 import { expect } from 'vitest';
 import type { Driver, Need, State } from './drivers.ts';

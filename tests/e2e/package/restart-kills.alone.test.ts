@@ -1,4 +1,8 @@
-/** Kills the agent with SIGKILL in each state of each driver of the restart engine, on one host with real systemd and Docker. */
+/**
+ * Kills the agent with SIGKILL in each state of each driver of the restart engine, on one host with real systemd and
+ * Docker. A case pauses its program until all other cases are ready. On a busy machine, that pause can exceed the time
+ * limit of a start or a reload, so no other test may run beside this file.
+ */
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { canBootMachines } from './machines.ts';
 import { connectGroup } from './restarts/connect-unit.ts';
