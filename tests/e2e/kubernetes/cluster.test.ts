@@ -27,6 +27,12 @@ describe.skipIf(!hasCluster)('a real cluster', { concurrent: true, timeout: 1_50
     await cluster?.close();
   }, 400_000);
 
+  // This runs before the other scenarios. It expects `doctor` to find nothing, but their rotations on the same hub cause
+  // findings for a moment.
+  it('creates a hub under an arbitrary user, and hands out its offline keys', { concurrent: false }, () =>
+    withHub([], takeOfflineKeys),
+  );
+
   it('follows the guides, and rotates unattended across deleted pods, upgrades and a rollback, refusing no request', () =>
     run(['shop', 'billing', 'reports', 'rollcall'], followGuideAndRotate));
 
@@ -45,8 +51,6 @@ describe.skipIf(!hasCluster)('a real cluster', { concurrent: true, timeout: 1_50
 
   it('rotates through the sidecar example, whose host leaves with its pod', () =>
     withHub(['sidecar'], rotateBySidecar));
-
-  it('creates a hub under an arbitrary user, and hands out its offline keys', () => withHub([], takeOfflineKeys));
 
   it('lets a pod without a lasting volume leave', () => withHub(['pods'], leaveWithPod));
 
