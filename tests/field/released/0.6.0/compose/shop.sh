@@ -44,6 +44,7 @@ END
 }
 
 on_hub() {
+  remove_conda
   variables > shop.env
   on_terminal 'rollcall secret import --env-file shop.env --ask' 'Which host manages the login' web-2 \
     'What is API_TOKEN for' sent 'What is SECRET_KEY for' signs 'How long must a signature stay valid' 20s

@@ -24,6 +24,7 @@ deploy() {
 }
 
 on_hub() {
+  remove_conda
   variables > .env
   rollcall secret import cms-db --env-file .env --variable DATABASE_URL --issuer web-1 --used-by web-1,web-2
   rollcall secret import cms-token --env-file .env --variable API_TOKEN --format keep
