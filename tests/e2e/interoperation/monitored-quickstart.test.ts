@@ -130,9 +130,11 @@ describe.skipIf(program === '')('the quick start, as Prometheus sees it', () => 
     await until('it is scraped twice', async () => (await valuesOf('Old versions by service')).length > 0);
     const charts = panels.filter(({ targets }) => targets !== undefined);
     expect(charts.length).toBeGreaterThan(15);
+    const time = await untilScraped();
     for (const { title, datasource, targets = [] } of charts) {
       expect(datasource?.uid, title).toMatch(/^\$\{datasource\}$/);
-      for (const { expr } of targets) expect((await evaluate(expr)).filter(Number.isFinite), expr).not.toEqual([]);
+      for (const { expr } of targets)
+        expect((await evaluate(expr, time)).filter(Number.isFinite), expr).not.toEqual([]);
     }
   });
 });
@@ -198,13 +200,23 @@ async function summariesOf(alert: string): Promise<readonly string[]> {
   return alerts.map(({ annotations }) => annotations.summary);
 }
 
-async function query(expr: string): Promise<readonly Series[]> {
-  return (await ask<{ result: Series[] }>(`query?query=${encodeURIComponent(expr)}`)).result;
+/**
+ * Waits until the latest scrape has succeeded, and returns its time in seconds. On a busy machine, a scrape can exceed its
+ * timeout of one second, and then all of the hub's series are missing until the next one.
+ */
+function untilScraped(): Promise<number> {
+  return until('a scrape succeeds', async () => (await evaluate('timestamp(up) and up == 1'))[0] ?? false);
 }
 
-/** Fills in the variables as Grafana does. */
-async function evaluate(expr: string): Promise<readonly number[]> {
-  const series = await query(expr.replaceAll('$job', 'rollcall').replaceAll('$__rate_interval', '1m'));
+/** Evaluates the expression at that time in seconds, or by default now. */
+async function query(expr: string, time?: number): Promise<readonly Series[]> {
+  const parameters = new URLSearchParams({ query: expr, ...(time !== undefined && { time: String(time) }) });
+  return (await ask<{ result: Series[] }>(`query?${parameters}`)).result;
+}
+
+/** Fills in the variables as Grafana does, and returns the values of the result. */
+async function evaluate(expr: string, time?: number): Promise<readonly number[]> {
+  const series = await query(expr.replaceAll('$job', 'rollcall').replaceAll('$__rate_interval', '1m'), time);
   return series.map(({ value }) => Number(value[1]));
 }
 
