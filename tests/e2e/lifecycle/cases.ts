@@ -1,6 +1,6 @@
 /**
  * The cases of the lifecycle suite, one for each capability that a kind of credential can have, such as rotation,
- * rollback or deletion. `lifecycle.test.ts` runs each case for all kinds at the same time on one fleet. Each case
+ * rollback or deletion. `lifecycle.alone.test.ts` runs each case for all kinds at the same time on one fleet. Each case
  * begins and ends with no rotation running.
  */
 import { existsSync } from 'node:fs';

@@ -1,4 +1,7 @@
-/** Runs every kind of credential through every case. The kinds go through each case side by side, in one fleet. */
+/**
+ * Runs every kind of credential through every case. The kinds go through each case side by side, in one fleet. The full
+ * sweep keeps two cores busy, and with other tests beside it, an issuer can miss the hub's deadline for a new version.
+ */
 
 import { type Capability, capabilities, credentialKinds, whyUnsupported } from '@rollcall/core/internal/capabilities';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
