@@ -65,7 +65,8 @@ export const replicaScripts: readonly Script<Stage>[] = [
   },
   {
     name: 'tokens',
-    knobs: { ...RELIABLE, routing: 'balancer' },
+    // This attacker cannot impersonate a host, which would exempt the only run with tokens from their convergence.
+    knobs: { ...RELIABLE, routing: 'balancer', attacker: 'recording' },
     choices: { subject: 'tokens', tokens: { secrets: ['api'], quietWindowMs: 8_000 }, reason: 'planned', auto: 'off' },
     cues: [
       inFleet(tokenCommand('token rotation start')),
@@ -75,6 +76,7 @@ export const replicaScripts: readonly Script<Stage>[] = [
       'a host changed its replica: balancer',
       'a heartbeat skipped a settled secret',
       'check: proof by use: applied',
+      'check: token convergence: applied',
     ],
   },
   {
