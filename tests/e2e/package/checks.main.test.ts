@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { waitUntil } from '../harness/wait-until.ts';
 import { bootMachine, bootstrapDebian, canBootMachines, type Machine } from './machines.ts';
+import { askRotation, requirePhase } from './poll-rotation.ts';
 import { linkReleaseFiles } from './release-files.ts';
 
 interface Deployment {
@@ -60,7 +61,8 @@ describe.skipIf(!canBootMachines)('a server with a check', { timeout: 600_000, c
       countRejected: async () =>
         Number(await machine.run(`journalctl --sync; journalctl -u ${name} -o cat | grep -c ^rejected || true`)),
       start: () => machine.run(`rollcall rotation start ${name} --auto all`),
-      finished: () => eventually(`${status} | grep ': done'`),
+      finished: () => eventually(requirePhase(name, 'done')),
+      reports: (code: string) => eventually(`${askRotation(name)} | grep ${code}`),
     };
   }
 
@@ -108,7 +110,7 @@ describe.skipIf(!canBootMachines)('a server with a check', { timeout: 600_000, c
     expect(primary).toBe(server.first);
 
     await machine.run('rollcall rotation rollback list --reason test --yes');
-    await eventually(`${server.status} | grep rolled_back`);
+    await eventually(requirePhase('list', 'rolled_back'));
     expect([await server.ask(server.first), await server.ask(second)]).toEqual(['200', '401']);
   });
 
@@ -186,7 +188,7 @@ describe.skipIf(!canBootMachines)('a server with a check', { timeout: 600_000, c
       /cannot\s+use\s+it\s+to\s+verify\s+which\s+version/,
     );
     await server.start();
-    await eventually(`${server.status} --json | grep no_service`);
+    await server.reports('no_service');
     expect(await server.current()).toBe(server.first);
   });
 
@@ -218,14 +220,14 @@ describe.skipIf(!canBootMachines)('a server with a check', { timeout: 600_000, c
       echo ${next} > next-password; rollcall service connect /etc/caller.env --check '${check}' --yes
       rollcall rotation accept manual reader_unconnected --for all --reason 'I change it by hand'
       rollcall rotation start manual --value-file next-password --auto all`);
-    await eventually(`${server.status} --json | grep one_version`);
+    await server.reports('one_version');
     await machine.run('rollcall rotation accept manual one_version --for all --reason test');
     await eventually(`grep ${next} /etc/caller.env`);
     await setByHand(next);
     await server.finished();
 
     await machine.run('rollcall rotation rollback manual --reason test --yes');
-    await eventually(`${server.status} --json | grep old_version_not_restored`);
+    await server.reports('old_version_not_restored');
     expect(await machine.run('sleep 5; cat /etc/caller.env')).toBe(`TOKEN=${next}`);
     await setByHand(server.first);
     await eventually(`grep ${server.first} /etc/caller.env`);
@@ -251,7 +253,7 @@ describe.skipIf(!canBootMachines)('a server with a check', { timeout: 600_000, c
     const server = await deploy('later');
     await server.connect('--reload-unit later --yes');
     await server.start();
-    await eventually(`${server.status} --json | grep one_version`);
+    await server.reports('one_version');
     await server.connect('--secondary SECOND --usage-metric second_hits_total --yes');
     await server.finished();
     expect([await server.ask(server.first), await server.ask(await server.current())]).toEqual(['401', '200']);
@@ -264,7 +266,7 @@ describe.skipIf(!canBootMachines)('a server with a check', { timeout: 600_000, c
     const server = await deploy(name, { quirk, settings: '' });
     await server.connect(`--reload-unit ${name} --yes`);
     await server.start();
-    await eventually(`${server.status} --json | grep one_version`);
+    await server.reports('one_version');
     await machine.run(`rollcall rotation accept ${name} one_version --for all --reason test`);
     await eventually(`${server.status} | grep ': ${ending}'`);
     await untilAccepted(async () => server.ask(await server.current()));

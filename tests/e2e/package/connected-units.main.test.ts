@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { waitUntil } from '../harness/wait-until.ts';
 import { bootMachine, bootstrapDebian, canBootMachines, type Machine } from './machines.ts';
+import { requirePhase } from './poll-rotation.ts';
 import { linkReleaseFiles } from './release-files.ts';
 
 const first = (secret: string): string => hash('sha256', secret).slice(0, 40);
@@ -46,8 +47,7 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 600_000, concur
   const notesOf = async (name: string): Promise<string[]> => (await machine.run(`cat /srv/notes/${name}`)).split('\n');
   const valueIn = (file: string): Promise<string> => machine.run(`head -n 1 ${file} | cut -d = -f 2-`);
   const start = (secret: string): Promise<string> => machine.run(`rollcall rotation start ${secret} --auto all`);
-  const finished = (secret: string): Promise<string> =>
-    eventually(`rollcall rotation status ${secret} | grep ': done'`);
+  const finished = (secret: string): Promise<string> => eventually(requirePhase(secret, 'done'));
 
   beforeAll(async () => {
     dir = mkdtempSync(join(tmpdir(), 'rollcall-'));
@@ -228,7 +228,7 @@ while True: tcp.accept()[0].close()`;
     await machine.run(`${CONNECT} moved --listen 127.0.0.1:8002 --to 127.0.0.1:8005`);
     expect(await machine.run(`${unwrap} 2>&1 || true`)).toContain('unit_needs_wrapper');
     await machine.run('rollcall rotation start moved --auto');
-    await eventually(`rollcall rotation status moved | grep ': observe'`);
+    await eventually(requirePhase('moved', 'observe'));
     expect(await machine.run(`${unwrap} --drop-token-check 2>&1 || true`)).toContain('unit_rotating');
     expect(await isWrapped()).toBe(true);
     await eventually('rollcall rotation advance moved --from observe');

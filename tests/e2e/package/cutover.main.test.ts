@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { waitUntil } from '../harness/wait-until.ts';
 import { bootMachine, bootstrapDebian, canBootMachines, type Machine } from './machines.ts';
+import { requirePhase } from './poll-rotation.ts';
 import { linkReleaseFiles } from './release-files.ts';
 
 const FIRST = '7c1f0b9e4a6d2385f7e1c0b9a4d6e2385f7a1c0b';
@@ -82,7 +83,7 @@ describe.skipIf(!canBootMachines)('two instances with one token', { timeout: 600
     await eventually('rollcall rotation plan api | grep "2 instances, 2 at a time"');
     expect(await show('rollcall rotation plan api')).toContain('one instance of api restarts with the old version');
     await machine.run('rollcall rotation start api --auto all');
-    await eventually('rollcall rotation status api | grep ": done"');
+    await eventually(requirePhase('api', 'done'));
 
     const token = await tokenOf(7101);
     await expectOnly(token, FIRST);
@@ -106,7 +107,7 @@ describe.skipIf(!canBootMachines)('two instances with one token', { timeout: 600
   it('returns both to the old token if one cannot start with the new one', async () => {
     const token = await tokenOf(7101);
     await machine.run(`echo ${BROKEN} > value; rollcall rotation start api --auto all --value-file value`);
-    await eventually('(rollcall rotation status api || true) | grep ": rolled_back"');
+    await eventually(requirePhase('api', 'rolled_back'));
 
     expect(await takeStarts()).toContain(BROKEN);
     await expectOnly(token, BROKEN);

@@ -13,12 +13,12 @@ import { declining, forThreeWebHosts, importAsToken, onLoopback, readFirstSteps 
 import { sweepsAll } from '../harness/sweep.ts';
 import { type WaitOptions, waitUntil, whileUnproven } from '../harness/wait-until.ts';
 import { bootMachine, bootRoot, bootstrapDebian, canBootMachines, type Machine } from './machines.ts';
+import { askRotation } from './poll-rotation.ts';
 import { linkReleaseFiles } from './release-files.ts';
 
 const OLD_TOKEN = 'the-token-that-the-fleet-has-had-for-years';
 const CURRENT_TOKEN = '$(cat /etc/rollcall/tokens/*/send)';
 const CHECK_CALL = '--unix-socket /run/rollcall/verifiers/api.sock http://agent/v1/check';
-const ROTATION_CALL = '--unix-socket /run/rollcall/operator.sock http://hub/v1/rotations/node-token';
 const ADD_JOBS = 'rollcall service add jobs --secret node-token --send-only --group www-data';
 const ADD_API =
   'rollcall service add api --secret node-token --proxy nginx --url http://127.0.0.1:8080/nodes --inner-token-file ./node.env --inner-token-variable NODE_TOKEN --group www-data';
@@ -36,9 +36,8 @@ describe.skipIf(!canBootMachines).each(suites)('the package on %s', { timeout: 3
   let web1: Machine;
   let web2: Machine;
   let web3: Machine;
-  /** Asks with curl, which costs far less than a start of `rollcall`. */
   const untilRotation = (pattern: string): Promise<string> =>
-    eventually(control, `curl -s ${ROTATION_CALL} | grep '${pattern}'`);
+    eventually(control, `${askRotation('node-token')} | grep '${pattern}'`);
 
   beforeAll(async () => {
     dir = mkdtempSync(join(tmpdir(), 'rollcall-'));

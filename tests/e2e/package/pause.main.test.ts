@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { waitUntil } from '../harness/wait-until.ts';
 import { bootMachine, bootstrapDebian, canBootMachines, type Machine } from './machines.ts';
+import { requirePhase } from './poll-rotation.ts';
 import { linkReleaseFiles } from './release-files.ts';
 
 const FIRST = '7c1f0b9e4a6d2385f7e1c0b9a4d6e2385f7a1c0b';
@@ -58,7 +59,7 @@ describe.skipIf(!canBootMachines)('a host with a server and two jobs', { timeout
 
   it('names the file that nobody has read when a rotation finishes', async () => {
     await machine.run('rollcall rotation start api --auto all');
-    await eventually(`! grep ${FIRST} /etc/nightly.env && rollcall rotation status api | grep ": done"`);
+    await eventually(`if grep ${FIRST} /etc/nightly.env; then exit 1; fi; ${requirePhase('api', 'done')}`);
     const status = await show('rollcall rotation status api');
     const isRecorded = !(await machine.run('findmnt -no OPTIONS -T /etc')).includes('noatime');
     expect(status).toContain(
@@ -98,7 +99,7 @@ describe.skipIf(!canBootMachines)('a host with a server and two jobs', { timeout
     await machine.run(request(FIRST));
 
     await machine.run(RESUME);
-    await eventually('rollcall rotation status api | grep ": done"');
+    await eventually(requirePhase('api', 'done'));
     expect(await show('rollcall rotation status api')).toContain('not verified A program was paused');
     await machine.run(`${request(CURRENT)}; ! ${request(FIRST)} 2>&1`);
 

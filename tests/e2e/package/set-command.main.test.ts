@@ -7,6 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { prepareImage } from '../../field/harness/image.ts';
 import { waitUntil } from '../harness/wait-until.ts';
 import { bootMachine, canBootMachines, type Machine } from './machines.ts';
+import { type Phase, requirePhase } from './poll-rotation.ts';
 import { linkReleaseFiles } from './release-files.ts';
 
 /** Each is an account in the directory, and a secret. */
@@ -59,7 +60,7 @@ describe.skipIf(!canBootMachines)('a server with a set command', { timeout: 600_
       inFile: () => machine.run(`sed -n 's/^bindpw //p' ${file}`),
       start: () => machine.run(`rollcall rotation start ${name} --auto all`),
       status: () => machine.run(`${status} || true`),
-      reaches: (phase: string) => eventually(`${status} | grep ': ${phase}'`, status),
+      reaches: (phase: Phase) => eventually(requirePhase(name, phase), status),
     };
   }
 

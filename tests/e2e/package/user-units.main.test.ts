@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { waitUntil } from '../harness/wait-until.ts';
 import { bootMachine, bootstrapDebian, canBootMachines, type Machine } from './machines.ts';
+import { requirePhase } from './poll-rotation.ts';
 import { linkReleaseFiles } from './release-files.ts';
 
 const USERS = ['restarted', 'reloaded', 'inline', 'guarded'];
@@ -52,7 +53,7 @@ describe.skipIf(!canBootMachines)('a user unit', { timeout: 600_000 }, () => {
       pid: () => machine.run(`${systemctl} show -P MainPID api`),
       async rotate() {
         await machine.run(`rollcall rotation start ${user} --auto all`);
-        return eventually(`rollcall rotation status ${user} | grep -A9 ': done'`);
+        return eventually(requirePhase(user, 'done'));
       },
     };
   }
@@ -97,7 +98,7 @@ describe.skipIf(!canBootMachines)('a user unit', { timeout: 600_000 }, () => {
     expect(await machine.run('cat /tmp/restarted.user')).toBe('restarted');
 
     await machine.run('rollcall rotation rollback restarted --reason test --yes');
-    await eventually('rollcall rotation status restarted | grep rolled_back');
+    await eventually(requirePhase('restarted', 'rolled_back'));
     expect([await server.ask(server.first), await server.ask(second)]).toEqual(['200', '401']);
 
     await machine.run(`rollcall service list | grep restarted-api; rollcall service remove ${server.unit}

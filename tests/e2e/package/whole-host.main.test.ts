@@ -7,6 +7,7 @@ import { expect, it } from 'vitest';
 import { readFirstSteps } from '../harness/first-steps.ts';
 import { waitUntil } from '../harness/wait-until.ts';
 import { bootMachine, bootstrapDebian, canBootMachines } from './machines.ts';
+import { requirePhase } from './poll-rotation.ts';
 import { linkReleaseFiles } from './release-files.ts';
 
 const [API, MAIL] = ['api', 'mail'].map((secret) => hash('sha256', secret).slice(0, 40)) as [string, string];
@@ -93,8 +94,7 @@ it.skipIf(!canBootMachines)('connects all programs of a host with one command', 
       script -qec 'set -a; . /etc/worker.env; exec bash' /dev/null
     rollcall rotation accept mail no_service --for all --reason 'The programs only send it' --yes
     rollcall secret policy api --unattended --yes; rollcall rotation start api mail --auto all`);
-  for (const secret of ['api', 'mail'])
-    await eventually(`rollcall rotation status ${secret} | tee /dev/stderr | grep ': done'`);
+  for (const secret of ['api', 'mail']) await eventually(requirePhase(secret, 'done'));
   const [api = '', mail] = (await machine.run('tail -qn 1 /srv/notes/worker /srv/notes/site')).split('\n');
   expect([await status(api), await status(API), await machine.run('curl -s 127.0.0.1:61003')]).toEqual([
     '200',

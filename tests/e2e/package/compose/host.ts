@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path';
 import { prepareImage } from '../../../field/harness/image.ts';
 import { waitUntil } from '../../harness/wait-until.ts';
 import { bootMachine, bootRoot, type Machine } from '../machines.ts';
+import { requirePhase } from '../poll-rotation.ts';
 import { linkReleaseFiles } from '../release-files.ts';
 
 export const CONNECT = 'rollcall service connect --start-timeout 3s --yes';
@@ -102,7 +103,7 @@ export class Host {
   }
 
   async finish(name: string): Promise<void> {
-    await this.shows(`rollcall rotation status ${name}`, ': done');
+    await this.shows(`{ ${requirePhase(name, 'done')}; }`, ': done');
   }
 
   async reboot(): Promise<void> {

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { prepareImage } from '../../../field/harness/image.ts';
 import { waitUntil } from '../../harness/wait-until.ts';
 import { bootMachine, bootRoot, type Machine } from '../machines.ts';
+import { requirePhase } from '../poll-rotation.ts';
 import { linkReleaseFiles } from '../release-files.ts';
 
 export const CONNECT = 'rollcall service connect --start-timeout 5s --yes';
@@ -119,7 +120,7 @@ export class Host {
 
   /** A failure shows the last status. */
   async finish(name: Server): Promise<void> {
-    await this.eventually(`s=$(rollcall rotation status ${name}); echo "$s"; echo "$s" | grep -q ': done'`);
+    await this.eventually(requirePhase(name, 'done'));
   }
 
   invocationOf(unit: string): Promise<string> {
