@@ -2,4 +2,7 @@
 import { flushCompileCache } from 'node:module';
 import { afterAll } from 'vitest';
 
-afterAll(() => flushCompileCache());
+/** The first call in a fresh clone writes thousands of files, which can exceed Vitest's ten seconds for a hook. */
+const FLUSH_MS = 120_000;
+
+afterAll(() => flushCompileCache(), FLUSH_MS);
