@@ -80,7 +80,8 @@ const projects: NonNullable<TestProjectInlineConfiguration['test']>[] = [
     name: 'simulator',
     include: ['tests/sim/**/*.test.ts'],
     exclude: [patches],
-    testTimeout: 900_000,
+    // `tests/sim/simulate.fixture.ts` limits the processor time instead.
+    testTimeout: 0,
     ...mostlyWaiting,
   },
   { name: 'main', include: [main], exclude: [packaged], ...processes, ...mostlyWaiting },

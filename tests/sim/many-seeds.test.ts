@@ -1,6 +1,6 @@
 import { it } from 'vitest';
-import { expectScenarioToPass, TIMEOUT } from './simulate.fixture.ts';
+import { expectScenarioToPass } from './simulate.fixture.ts';
 
-it('keeps every guarantee, replays exactly, and covers every fault', TIMEOUT, () => {
+it('keeps every guarantee, replays exactly, and covers every fault', () => {
   expectScenarioToPass('fleet', { sweep: 400 });
 });

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { sweepsAll } from '../e2e/harness/sweep.ts';
 
-/** A whole sweep yields to the other tests for as long as they run, so its limit is an hour of processor time. */
-export const TIMEOUT: { readonly timeout: number } = { timeout: sweepsAll ? 0 : 1_800_000 };
-const LAUNCH = sweepsAll ? 'ulimit -t 3600; exec nice -n 19 "$@"' : 'exec "$@"';
+/** The simulator yields to all other tests for as long as they run, so its limit is in processor time. */
+const PROCESSOR_SECONDS = sweepsAll ? 3_600 : 900;
+const LAUNCH = `ulimit -t ${PROCESSOR_SECONDS}; exec nice -n 19 "$@"`;
 
 function run(program: string, args: readonly string[]): { status: number | null; output: string } {
   // Each worker loads and compiles the product, which only pays in a long run.

@@ -1,6 +1,6 @@
 import { it } from 'vitest';
-import { expectScenarioToPass, TIMEOUT } from '../simulate.fixture.ts';
+import { expectScenarioToPass } from '../simulate.fixture.ts';
 
-it('every host notices a log that was rewritten, truncated or withheld', TIMEOUT, () => {
+it('every host notices a log that was rewritten, truncated or withheld', () => {
   expectScenarioToPass('audit-log', { sweep: 3 });
 });

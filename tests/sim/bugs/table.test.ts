@@ -1,7 +1,7 @@
 /** A sample of the deliberate bugs is caught. To run all: `node tests/sim/dist/deliberate-bugs.js`. */
 import { it } from 'vitest';
-import { sample, sweepsAll } from '../../e2e/harness/sweep.ts';
-import { expectBugToBeCaught, TIMEOUT } from '../simulate.fixture.ts';
+import { sample } from '../../e2e/harness/sweep.ts';
+import { expectBugToBeCaught } from '../simulate.fixture.ts';
 
 const quickBugs = [
   'accept-latest-key',
@@ -11,6 +11,6 @@ const quickBugs = [
   'lost-promise',
 ];
 
-it.each(sample(quickBugs, 2))('catches %s within ten seeds', sweepsAll ? TIMEOUT : {}, (name) => {
+it.each(sample(quickBugs, 2))('catches %s within ten seeds', (name) => {
   expectBugToBeCaught(name, 10);
 });

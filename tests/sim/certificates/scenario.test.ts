@@ -1,10 +1,10 @@
 import { it } from 'vitest';
-import { expectBugToBeCaught, expectScenarioToPass, TIMEOUT } from '../simulate.fixture.ts';
+import { expectBugToBeCaught, expectScenarioToPass } from '../simulate.fixture.ts';
 
-it('keeps the guarantees of certificates, and every healthy host reconnects', TIMEOUT, () => {
+it('keeps the guarantees of certificates, and every healthy host reconnects', () => {
   expectScenarioToPass('certificates', { sweep: 100 });
 });
 
-it('fails if a new authority signs too early', TIMEOUT, () => {
+it('fails if a new authority signs too early', () => {
   expectBugToBeCaught('sign-with-newest-authority', 10);
 });

@@ -1,6 +1,6 @@
 import { it } from 'vitest';
-import { expectScenarioToPass, TIMEOUT } from '../simulate.fixture.ts';
+import { expectScenarioToPass } from '../simulate.fixture.ts';
 
-it('refuses no request during rehearsals, and finds the forgotten job', TIMEOUT, () => {
+it('refuses no request during rehearsals, and finds the forgotten job', () => {
   expectScenarioToPass('rehearsals', { sweep: 6 });
 });

@@ -1,6 +1,6 @@
 import { it } from 'vitest';
-import { expectScenarioToPass, TIMEOUT } from '../simulate.fixture.ts';
+import { expectScenarioToPass } from '../simulate.fixture.ts';
 
-it('keeps to the restart budget, and brings every program to the current versions', TIMEOUT, () => {
+it('keeps to the restart budget, and brings every program to the current versions', () => {
   expectScenarioToPass('restarts', { sweep: 40 });
 });

@@ -1,16 +1,16 @@
 import { it } from 'vitest';
 import { sample } from '../../e2e/harness/sweep.ts';
 import { restoreBugs } from '../bugs/restore-bugs.ts';
-import { expectBugToBeCaught, expectScenarioToPass, TIMEOUT } from '../simulate.fixture.ts';
+import { expectBugToBeCaught, expectScenarioToPass } from '../simulate.fixture.ts';
 
-it('keeps hosts accepting each other after the database has lost steps', TIMEOUT, () => {
+it('keeps hosts accepting each other after the database has lost steps', () => {
   expectScenarioToPass('restores', { sweep: 12 });
 });
 
-it('finishes a rotation from a revoked version that no host has had', TIMEOUT, () => {
+it('finishes a rotation from a revoked version that no host has had', () => {
   expectScenarioToPass('lost-leak', { sweep: 4 });
 });
 
-it.each(sample(restoreBugs, 1))('catches $name', TIMEOUT, ({ name }) => {
+it.each(sample(restoreBugs, 1))('catches $name', ({ name }) => {
   expectBugToBeCaught(name, 100);
 });

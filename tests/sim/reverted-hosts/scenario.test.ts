@@ -1,6 +1,6 @@
 import { it } from 'vitest';
-import { expectScenarioToPass, TIMEOUT } from '../simulate.fixture.ts';
+import { expectScenarioToPass } from '../simulate.fixture.ts';
 
-it('reports exactly the hosts that have reverted', TIMEOUT, () => {
+it('reports exactly the hosts that have reverted', () => {
   expectScenarioToPass('reverted-hosts', { sweep: 10 });
 });

@@ -1,10 +1,10 @@
 import { it } from 'vitest';
-import { expectBugToBeCaught, expectScenarioToPass, TIMEOUT } from '../simulate.fixture.ts';
+import { expectBugToBeCaught, expectScenarioToPass } from '../simulate.fixture.ts';
 
-it('rotates under turnover, and expires no host in a partition', TIMEOUT, () => {
+it('rotates under turnover, and expires no host in a partition', () => {
   expectScenarioToPass('turnover', { sweep: 10 });
 });
 
-it('catches a sample that misses a step', TIMEOUT, () => {
+it('catches a sample that misses a step', () => {
   expectBugToBeCaught('sample-lacks-unchanged-hosts', 10);
 });

@@ -1,10 +1,10 @@
 import { it } from 'vitest';
-import { expectBugToBeCaught, expectScenarioToPass, TIMEOUT } from '../simulate.fixture.ts';
+import { expectBugToBeCaught, expectScenarioToPass } from '../simulate.fixture.ts';
 
-it('restarts connected units within their budget, and loses no request behind a front', TIMEOUT, () => {
+it('restarts connected units within their budget, and loses no request behind a front', () => {
   expectScenarioToPass('units', { sweep: 300 });
 });
 
-it('catches a health test that ignores tied units', TIMEOUT, () => {
+it('catches a health test that ignores tied units', () => {
   expectBugToBeCaught('tied-units-untested', 10);
 });

@@ -1,6 +1,6 @@
 import { it } from 'vitest';
-import { expectScenarioToPass, TIMEOUT } from '../simulate.fixture.ts';
+import { expectScenarioToPass } from '../simulate.fixture.ts';
 
-it('rotates with lost, repeated and forged wake-ups', TIMEOUT, () => {
+it('rotates with lost, repeated and forged wake-ups', () => {
   expectScenarioToPass('wakeups', { sweep: 4 });
 });
