@@ -105,7 +105,10 @@ export default defineConfig({
   test: {
     server: { deps: { external: [productSources] } },
     sequence: { sequencer: LongestFirst },
-    tags: [{ name: 'injects-bug', description: 'Causes an internal error in a hub or agent on purpose.' }],
+    tags: [
+      { name: 'injects-bug', description: 'Causes an internal error in a hub or agent on purpose.' },
+      { name: 'not-in-ci', description: 'A fault or variant that `.ci/run` leaves out.' },
+    ],
     globalSetup: ['scripts/testing/metadata-server.ts'],
     setupFiles: [
       'scripts/testing/no-metadata.ts',

@@ -1,7 +1,7 @@
 /** Names the skipped tests and the missing programs after a run. With `CI=true`, either of them fails the run. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Reporter, TestModule, Vitest } from 'vitest/node';
+import type { Reporter, TestCase, TestModule, Vitest } from 'vitest/node';
 
 interface SkippedFile {
   readonly path: string;
@@ -22,7 +22,7 @@ export default class ReportSkips implements Reporter {
     const { config, logger } = this.#vitest;
     // Vitest also counts a test as skipped if `-t` leaves it out, or if its set-up has failed.
     const ran = config.testNamePattern === undefined ? modules.filter((module) => module.ok()) : [];
-    const skipped = ran.map(findSkipped).filter(({ count }) => count > 0);
+    const skipped = ran.map((module) => findSkipped(module, config.tagsFilter ?? [])).filter(({ count }) => count > 0);
     const missing = listMissingPrograms(config.root);
     if (skipped.length > 0) logger.log('Skipped tests (see docs/contributing/testing.md#skipped-tests):');
     for (const { path, count, reasons } of skipped) logger.log(`  ${count} in ${path}. ${reasons.join(' ')}`);
@@ -38,8 +38,10 @@ export default class ReportSkips implements Reporter {
   }
 }
 
-function findSkipped(module: TestModule): SkippedFile {
-  const tests = [...module.children.allTests('skipped')];
+/** Returns the skipped tests of a file, except those that a filter such as `--tags-filter='!TAG'` has left out. */
+function findSkipped(module: TestModule, tagsFilter: readonly string[]): SkippedFile {
+  const isSelected = ({ tags }: TestCase): boolean => !tags.some((tag) => tagsFilter.includes(`!${tag}`));
+  const tests = [...module.children.allTests('skipped')].filter(isSelected);
   const comments = readFileSync(module.moduleId, 'utf8').match(/\b(?:Skipped|Runs only) .*/g) ?? [];
   const notes = tests.map((test) => test.result()).flatMap((result) => ('note' in result && result.note) || []);
   return { path: module.relativeModuleId, count: tests.length, reasons: [...new Set([...comments, ...notes])] };

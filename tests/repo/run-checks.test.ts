@@ -29,6 +29,16 @@ it.each([
   expect(run(tests, { CI: 'true', program })).toMatchObject({ status: 1, output: expect.stringContaining('CI=true') });
 });
 
+it('passes in CI if a filter leaves out a tag, but still fails with another skipped test', () => {
+  const tagged = "it('is left out', { tags: ['slow'] }, () => expect.unreachable());";
+  const options = { CI: 'true', flags: ['--tags-filter=!slow'] };
+  expect(run(`${PASSES}\n${tagged}`, options).status).toBe(0);
+  expect(run(`${SKIPS}\n${tagged}`, options)).toMatchObject({
+    status: 1,
+    output: expect.stringContaining('1 in a.test.js'),
+  });
+});
+
 it('fails only the test during which a process or a fixture logs an internal error', () => {
   const { output } = run(`
     import { execFile } from 'node:child_process';
@@ -41,18 +51,18 @@ it('fails only the test during which a process or a fixture logs an internal err
   expect(output.match(/(?<=FAIL .* > ).*/g)).toEqual(['process', 'fixture']);
 });
 
-function run(tests: string, { CI = '', program = 'sh' } = {}) {
+function run(tests: string, { CI = '', program = 'sh', flags = [] as string[] } = {}) {
   const dir = mkdtempSync(join(tmpdir(), 'rollcall-'));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   const reporters = ['default', ...['file-times', 'report-skips'].map((name) => `${root}/scripts/testing/${name}.ts`)];
-  const test = { globals: true, cache: false, reporters, setupFiles: ['watch-logs.ts'] };
+  const test = { globals: true, cache: false, reporters, tags: [{ name: 'slow' }], setupFiles: ['watch-logs.ts'] };
   cpSync(join(root, 'scripts/testing/watch-logs.ts'), join(dir, 'watch-logs.ts'));
   symlinkSync(join(root, 'node_modules'), join(dir, 'node_modules'));
   mkdirSync(join(dir, '.ci'));
   writeFileSync(join(dir, '.ci/tools.txt'), `debian kitchen ${program}\n`);
   writeFileSync(join(dir, 'vitest.config.mjs'), `export default ${JSON.stringify({ test })};`);
   writeFileSync(join(dir, 'a.test.js'), tests);
-  const { status, stdout, stderr } = spawnSync(process.execPath, ['node_modules/vitest/vitest.mjs', 'run'], {
+  const { status, stdout, stderr } = spawnSync(process.execPath, ['node_modules/vitest/vitest.mjs', 'run', ...flags], {
     cwd: dir,
     env: { PATH: process.env['PATH'], NO_COLOR: '1', CI },
     encoding: 'utf8',

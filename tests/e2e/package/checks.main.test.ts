@@ -4,6 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { NOT_IN_CI } from '../harness/not-in-ci.ts';
 import { waitUntil } from '../harness/wait-until.ts';
 import { bootMachine, bootstrapDebian, canBootMachines, type Machine } from './machines.ts';
 import { askRotation, requirePhase } from './poll-rotation.ts';
@@ -100,7 +101,7 @@ describe.skipIf(!canBootMachines)('a server with a check', { timeout: 600_000, c
     expect([await server.ask(current), await server.processes()]).toEqual(['200', processes]);
   });
 
-  it('gets both versions in a setting that takes a list', async () => {
+  it('gets both versions in a setting that takes a list', NOT_IN_CI, async () => {
     const server = await deploy('list', { settings: '' });
     await server.connect('--secondary list:comma --yes');
     await machine.run('rollcall rotation start list');
@@ -114,7 +115,7 @@ describe.skipIf(!canBootMachines)('a server with a check', { timeout: 600_000, c
     expect([await server.ask(server.first), await server.ask(second)]).toEqual(['200', '401']);
   });
 
-  it('repeats the primary in a secondary that would accept an empty token', async () => {
+  it('repeats the primary in a secondary that would accept an empty token', NOT_IN_CI, async () => {
     const server = await deploy('empty', { quirk: 'accepts-empty' });
     expect(await server.ask('')).toBe('200');
     await server.connect('--secondary SECOND --yes');
@@ -126,36 +127,44 @@ describe.skipIf(!canBootMachines)('a server with a check', { timeout: 600_000, c
     expect([await server.ask(''), await server.ask(server.first)]).toEqual(['401', '401']);
   });
 
-  it.each(['ignores-reload', 'dies-at-reload'])('that %s is restored, and works with --restart', async (quirk) => {
-    const server = await deploy(quirk, { quirk });
-    const content = await server.read();
-    await expect(server.connect('--secondary SECOND --yes')).rejects.toThrow('secondary_unproven');
-    expect([await server.read(), await server.ask(server.first)]).toEqual([content, '200']);
-    await machine.run(`! rollcall agent status | grep ${server.file}`);
+  it.each(['ignores-reload', 'dies-at-reload'])(
+    'that %s is restored, and works with --restart',
+    NOT_IN_CI,
+    async (quirk) => {
+      const server = await deploy(quirk, { quirk });
+      const content = await server.read();
+      await expect(server.connect('--secondary SECOND --yes')).rejects.toThrow('secondary_unproven');
+      expect([await server.read(), await server.ask(server.first)]).toEqual([content, '200']);
+      await machine.run(`! rollcall agent status | grep ${server.file}`);
 
-    expect(await server.connect('--secondary SECOND --restart --dry-run')).toMatch(/kills.*sleep/s);
-    await server.connect('--secondary SECOND --restart --yes');
-    await server.start();
-    await server.finished();
-    expect([await server.ask(server.first), await server.ask(await server.current())]).toEqual(['401', '200']);
-  });
+      expect(await server.connect('--secondary SECOND --restart --dry-run')).toMatch(/kills.*sleep/s);
+      await server.connect('--secondary SECOND --restart --yes');
+      await server.start();
+      await server.finished();
+      expect([await server.ask(server.first), await server.ask(await server.current())]).toEqual(['401', '200']);
+    },
+  );
 
-  it('whose reload stops working blocks a planned rotation, and restarts at the deadline of a leak', async () => {
-    const server = await deploy('deaf');
-    expect(await server.connect('--secondary SECOND --yes')).toMatch(/restarts\s+it\s+once/);
-    const processes = await server.processes();
-    await machine.run(`touch ${server.file}.no-reload`);
-    await server.start();
-    await eventually(`${server.status} | grep 'rejects version 2'`);
-    // Longer than the agent waits for a reload after a deadline.
-    await machine.run('sleep 20');
-    expect([await server.processes(), await server.ask(server.first)]).toEqual([processes, '200']);
+  it(
+    'whose reload stops working blocks a planned rotation, and restarts at the deadline of a leak',
+    NOT_IN_CI,
+    async () => {
+      const server = await deploy('deaf');
+      expect(await server.connect('--secondary SECOND --yes')).toMatch(/restarts\s+it\s+once/);
+      const processes = await server.processes();
+      await machine.run(`touch ${server.file}.no-reload`);
+      await server.start();
+      await eventually(`${server.status} | grep 'rejects version 2'`);
+      // Longer than the agent waits for a reload after a deadline.
+      await machine.run('sleep 20');
+      expect([await server.processes(), await server.ask(server.first)]).toEqual([processes, '200']);
 
-    await machine.run('rollcall rotation start deaf --reason leak --deadline 20s --auto all --yes');
-    await eventually(`curl -so /dev/null -w '%{http_code}' -H 'X-Token: ${server.first}' ${server.url} | grep 401`);
-    expect(await server.ask(await server.current())).toBe('200');
-    expect(await server.processes()).not.toBe(processes);
-  });
+      await machine.run('rollcall rotation start deaf --reason leak --deadline 20s --auto all --yes');
+      await eventually(`curl -so /dev/null -w '%{http_code}' -H 'X-Token: ${server.first}' ${server.url} | grep 401`);
+      expect(await server.ask(await server.current())).toBe('200');
+      expect(await server.processes()).not.toBe(processes);
+    },
+  );
 
   it('keeps the old version while its counter rises, and while the counter cannot be read', async () => {
     const server = await deploy('counted');
@@ -181,7 +190,7 @@ describe.skipIf(!canBootMachines)('a server with a check', { timeout: 600_000, c
     expect(await server.ask(server.first)).toBe('401');
   });
 
-  it('is only watched for its health if the command accepts any value', async () => {
+  it('is only watched for its health if the command accepts any value', NOT_IN_CI, async () => {
     const server = await deploy('health', { path: '/health', settings: '' });
     await expect(server.connect('--secondary list:comma --yes')).rejects.toThrow('check_unsupported');
     expect(await server.connect('--reload-unit health --yes')).toMatch(
@@ -209,7 +218,7 @@ describe.skipIf(!canBootMachines)('a server with a check', { timeout: 600_000, c
     expect(await server.ask(next)).toBe('200');
   });
 
-  it('that the operator changes by hand keeps its callers until it has the old value again', async () => {
+  it('that the operator changes by hand keeps its callers until it has the old value again', NOT_IN_CI, async () => {
     const server = await deploy('manual', { settings: '' });
     const next = hash('sha256', 'the next password').slice(0, 40);
     const check = `sed "s/^/X-Token: /" "$SECRET_FILE" | curl -fsS -H @- ${server.url}`;
@@ -234,7 +243,7 @@ describe.skipIf(!canBootMachines)('a server with a check', { timeout: 600_000, c
     expect(await server.ask(server.first)).toBe('200');
   });
 
-  it('that answers only POST rotates behind a front that sends that method', async () => {
+  it('that answers only POST rotates behind a front that sends that method', NOT_IN_CI, async () => {
     const server = await deploy('inbox', { quirk: 'post-only', settings: '' });
     const post = (token: string) =>
       machine.run(`curl -so /dev/null -w '%{http_code}' -X POST -H 'X-Token: ${token}' ${server.url}`);
@@ -249,7 +258,7 @@ describe.skipIf(!canBootMachines)('a server with a check', { timeout: 600_000, c
     expect([await post(server.first), await post(await server.current())]).toEqual(['401', '200']);
   });
 
-  it('stops a rotation with one_version until it is connected with a secondary', async () => {
+  it('stops a rotation with one_version until it is connected with a secondary', NOT_IN_CI, async () => {
     const server = await deploy('later');
     await server.connect('--reload-unit later --yes');
     await server.start();

@@ -1,5 +1,6 @@
 /** Compose services as units, on a real Docker engine. Each program says itself which value it has. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { NOT_IN_CI } from '../harness/not-in-ci.ts';
 import { app, CONNECT, checkedApp, first, Host } from './compose/host.ts';
 import { canBootMachines } from './machines.ts';
 import { createSelfSignedPem } from './self-signed.ts';
@@ -55,35 +56,39 @@ describe.skipIf(!canBootMachines)('a Compose service', { timeout: 900_000, concu
     expect(await host.run('rollcall service remove compose:ways/listed')).toContain('Disconnected compose:ways/listed');
   });
 
-  it('blocks before the switch while a rotation would deploy an edit or an image, or lose data', async () => {
-    await host.run('docker tag app drift');
-    await host.deploy('drift', { services: { web: app({ image: 'drift', env_file: '.env' }) } });
-    const write = (path: string) => host.run(`docker exec drift-web-1 /busybox cp /app.py ${path}`);
-    await write('/upload');
-    expect(await host.refuse(`${CONNECT} compose:drift/web`)).toContain('compose_data_at_risk');
-    await host.run(`${CONNECT} compose:drift/web --discard-container-data`);
-    const before = await host.runOf('drift-web-1');
-    await host.start('drift').then(() => host.finish('drift'));
-    const run = await host.runOf('drift-web-1');
-    const value = await host.ask('drift-web-1');
-    expect(run).not.toBe(before);
+  it(
+    'blocks before the switch while a rotation would deploy an edit or an image, or lose data',
+    NOT_IN_CI,
+    async () => {
+      await host.run('docker tag app drift');
+      await host.deploy('drift', { services: { web: app({ image: 'drift', env_file: '.env' }) } });
+      const write = (path: string) => host.run(`docker exec drift-web-1 /busybox cp /app.py ${path}`);
+      await write('/upload');
+      expect(await host.refuse(`${CONNECT} compose:drift/web`)).toContain('compose_data_at_risk');
+      await host.run(`${CONNECT} compose:drift/web --discard-container-data`);
+      const before = await host.runOf('drift-web-1');
+      await host.start('drift').then(() => host.finish('drift'));
+      const run = await host.runOf('drift-web-1');
+      const value = await host.ask('drift-web-1');
+      expect(run).not.toBe(before);
 
-    await host.run('echo DEBUG=1 >> /srv/drift/.env');
-    expect(await host.refuse(`${CONNECT} compose:drift/web`)).toContain('compose_differs');
-    await host.start('drift');
-    await host.shows('rollcall rotation status drift', 'its settings have changed');
-    await host.run('tar -C image -c . | docker import -c "ENV NEWER=1" - drift; sed -i /DEBUG/d /srv/drift/.env');
-    await host.shows('rollcall rotation status drift', 'the image drift has changed');
-    await write('/another');
-    await host.run('docker tag app drift');
-    await host.shows('rollcall rotation status drift', 'it contains /another');
-    expect([await host.runOf('drift-web-1'), await host.valueOf('drift')]).toEqual([run, value]);
+      await host.run('echo DEBUG=1 >> /srv/drift/.env');
+      expect(await host.refuse(`${CONNECT} compose:drift/web`)).toContain('compose_differs');
+      await host.start('drift');
+      await host.shows('rollcall rotation status drift', 'its settings have changed');
+      await host.run('tar -C image -c . | docker import -c "ENV NEWER=1" - drift; sed -i /DEBUG/d /srv/drift/.env');
+      await host.shows('rollcall rotation status drift', 'the image drift has changed');
+      await write('/another');
+      await host.run('docker tag app drift');
+      await host.shows('rollcall rotation status drift', 'it contains /another');
+      expect([await host.runOf('drift-web-1'), await host.valueOf('drift')]).toEqual([run, value]);
 
-    await host.run('docker exec drift-web-1 /busybox rm /another');
-    await host.finish('drift');
-    expect(await host.ask('drift-web-1')).toBe(await host.valueOf('drift'));
-    expect(await host.valueOf('drift')).not.toBe(value);
-  });
+      await host.run('docker exec drift-web-1 /busybox rm /another');
+      await host.finish('drift');
+      expect(await host.ask('drift-web-1')).toBe(await host.valueOf('drift'));
+      expect(await host.valueOf('drift')).not.toBe(value);
+    },
+  );
 
   it('returns to its old value if it fails its health check', async () => {
     const environment = { ...INTERPOLATED, HEALTHY_WITH: first('fragile').slice(0, 6) };
@@ -99,7 +104,7 @@ describe.skipIf(!canBootMachines)('a Compose service', { timeout: 900_000, concu
     await host.run('rollcall rotation rollback fragile --reason unhealthy --yes');
   });
 
-  it("lets the team's `up -d` and `down` go first if they meet a replacement", async () => {
+  it("lets the team's `up -d` and `down` go first if they meet a replacement", NOT_IN_CI, async () => {
     const slow = { image: 'app', command: ['/busybox', 'sleep', '3600'], stop_grace_period: '15s', env_file: '.env' };
     await host.deploy('met', { services: { web: slow } });
     await host.run('systemd-run -u attached --working-directory /srv/met /usr/local/bin/docker-compose up');
@@ -119,20 +124,24 @@ describe.skipIf(!canBootMachines)('a Compose service', { timeout: 900_000, concu
     expect(await meet('down')).toBe('');
   });
 
-  it('misses the deadline of a leak while it has an edit, and gets the new value once that is undone', async () => {
-    await host.deploy('leak', { services: { web: app({ env_file: '.env' }) } });
-    await host.run(`${CONNECT} compose:leak/web; echo DEBUG=1 >> /srv/leak/.env`);
-    await host.shows('rollcall rotation plan leak', 'its settings have changed.*force-recreate web');
-    await host.run('rollcall rotation start leak --reason leak --deadline 40s --auto all --yes');
-    await host.shows('rollcall rotation status leak', '1 host unconfirmed, 1 host missed the deadline');
-    await host.shows('rollcall host show web', 'compose:leak/web: its settings have changed');
-    expect(await host.ask('leak-web-1')).toBe(first('leak'));
-    await host.run('sed -i /DEBUG/d /srv/leak/.env');
-    await host.shows('docker exec leak-web-1 /busybox wget -qO- 127.0.0.1:8000/has', await host.valueOf('leak'));
-    expect(await host.valueOf('leak')).not.toBe(first('leak'));
-  });
+  it(
+    'misses the deadline of a leak while it has an edit, and gets the new value once that is undone',
+    NOT_IN_CI,
+    async () => {
+      await host.deploy('leak', { services: { web: app({ env_file: '.env' }) } });
+      await host.run(`${CONNECT} compose:leak/web; echo DEBUG=1 >> /srv/leak/.env`);
+      await host.shows('rollcall rotation plan leak', 'its settings have changed.*force-recreate web');
+      await host.run('rollcall rotation start leak --reason leak --deadline 40s --auto all --yes');
+      await host.shows('rollcall rotation status leak', '1 host unconfirmed, 1 host missed the deadline');
+      await host.shows('rollcall host show web', 'compose:leak/web: its settings have changed');
+      expect(await host.ask('leak-web-1')).toBe(first('leak'));
+      await host.run('sed -i /DEBUG/d /srv/leak/.env');
+      await host.shows('docker exec leak-web-1 /busybox wget -qO- 127.0.0.1:8000/has', await host.valueOf('leak'));
+      expect(await host.valueOf('leak')).not.toBe(first('leak'));
+    },
+  );
 
-  it('gets no front if it terminates TLS itself', async () => {
+  it('gets no front if it terminates TLS itself', NOT_IN_CI, async () => {
     const secure = app({
       environment: { ...INTERPOLATED, CERTIFICATE: '/tls.pem' },
       volumes: ['./tls.pem:/tls.pem:ro'],

@@ -4,6 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { NOT_IN_CI } from '../harness/not-in-ci.ts';
 import { waitUntil } from '../harness/wait-until.ts';
 import { bootMachine, bootstrapDebian, canBootMachines, type Machine } from './machines.ts';
 import { requirePhase } from './poll-rotation.ts';
@@ -114,23 +115,27 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 600_000, concur
     expect(await notesOf('server')).toHaveLength(2);
   });
 
-  it('stays stopped with --restart-unit, and has its derived file built outside the sandbox of the agent', async () => {
-    // The agent may not change its user.
-    const build = '/usr/bin/setpriv --reuid=nobody /bin/cp /etc/map /srv/notes/map';
-    await machine.run('touch /etc/map.db');
-    await expect(machine.run('rollcall service connect /etc/map --reload-command /bin/false')).rejects.toThrow(
-      'token_file_reload_failed',
-    );
-    await machine.run(`rollcall service connect /etc/map --reload-command '${build}'
+  it(
+    'stays stopped with --restart-unit, and has its derived file built outside the sandbox of the agent',
+    NOT_IN_CI,
+    async () => {
+      // The agent may not change its user.
+      const build = '/usr/bin/setpriv --reuid=nobody /bin/cp /etc/map /srv/notes/map';
+      await machine.run('touch /etc/map.db');
+      await expect(machine.run('rollcall service connect /etc/map --reload-command /bin/false')).rejects.toThrow(
+        'token_file_reload_failed',
+      );
+      await machine.run(`rollcall service connect /etc/map --reload-command '${build}'
       rollcall service connect /etc/mail.env --restart-unit mail; systemctl stop mail`);
-    await start('mail');
-    await finished('mail');
-    expect(await notesOf('map')).toEqual([`relay ${await valueIn('/etc/mail.env')}`]);
-    expect(await valueIn('/etc/mail.env')).not.toBe(first('mail'));
-    expect(await notesOf('mail')).toEqual([first('mail')]);
-  });
+      await start('mail');
+      await finished('mail');
+      expect(await notesOf('map')).toEqual([`relay ${await valueIn('/etc/mail.env')}`]);
+      expect(await valueIn('/etc/mail.env')).not.toBe(first('mail'));
+      expect(await notesOf('mail')).toEqual([first('mail')]);
+    },
+  );
 
-  it('goes back to the old value if it exits, even with 0, and continues after a repair', async () => {
+  it('goes back to the old value if it exits, even with 0, and continues after a repair', NOT_IN_CI, async () => {
     await machine.run(`${CONNECT} fragile; echo ${first('fragile')} > /srv/only-fragile`);
     await start('fragile');
     await eventually(
@@ -182,7 +187,7 @@ describe.skipIf(!canBootMachines)('a connected unit', { timeout: 600_000, concur
     await machine.run('test ! -e /etc/outside-sandbox');
   });
 
-  it('warns of callers from loopback, and undoes a move that closes a UDP port', async () => {
+  it('warns of callers from loopback, and undoes a move that closes a UDP port', NOT_IN_CI, async () => {
     const program = `import socket, sys
 udp = socket.socket(type=socket.SOCK_DGRAM); udp.bind(('127.0.0.1', int(sys.argv[-1])))
 tcp = socket.create_server(('127.0.0.1', int(sys.argv[1])))

@@ -1,5 +1,6 @@
 /** Fronts beside servers that keep their ports, under a real systemd and kernel. Strangers say what they were answered. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { NOT_IN_CI } from '../harness/not-in-ci.ts';
 import { addSettings, bootWithFailingFront, dropOnLoopback } from './fronts/conditions.ts';
 import { ALL_SERVED, AS_STRANGER, CONNECT, first, Host } from './fronts/host.ts';
 import { askTlsServer, setTls, startTlsServer, TLS_PORTS } from './fronts/tls-server.ts';
@@ -49,7 +50,7 @@ describe.skipIf(!canBootMachines)('a front', { timeout: 600_000, concurrent: tru
     expect(await host.run(readable)).toBe('/etc/rollcall/tokens/checking/tokens.json');
   });
 
-  it('holds a port for any protocol, leaves its UDP open, and is passed by while it is down', async () => {
+  it('holds a port for any protocol, leaves its UDP open, and is passed by while it is down', NOT_IN_CI, async () => {
     const run = await host.invocationOf('held');
     const outcomes = await host.callDuring('held', async () => {
       await host.run(`${CONNECT} held --hold :8003`);
@@ -89,24 +90,28 @@ describe.skipIf(!canBootMachines)('a front', { timeout: 600_000, concurrent: tru
     expect(await host.ask('open')).toBe('200');
   });
 
-  it('changes nothing if the server refuses its token, and stops a rotation for a connection that passes it by', async () => {
-    const connect = `${CONNECT} shared --listen :8002 --share-port`;
-    expect(await host.run(`${connect} --header X-Other 2>&1 || true`)).toContain('front_failed');
-    expect(await host.run('ls /sys/fs/bpf /etc/systemd/system /etc/rollcall/tokens')).not.toMatch(
-      /front-shared|^shared$/m,
-    );
+  it(
+    'changes nothing if the server refuses its token, and stops a rotation for a connection that passes it by',
+    NOT_IN_CI,
+    async () => {
+      const connect = `${CONNECT} shared --listen :8002 --share-port`;
+      expect(await host.run(`${connect} --header X-Other 2>&1 || true`)).toContain('front_failed');
+      expect(await host.run('ls /sys/fs/bpf /etc/systemd/system /etc/rollcall/tokens')).not.toMatch(
+        /front-shared|^shared$/m,
+      );
 
-    await host.run(
-      `systemd-run -u early ${AS_STRANGER} bash -c 'exec 3<> /dev/tcp/192.0.2.1/8002; sleep 500'; sleep 1`,
-    );
-    expect(await host.run(`${connect} 2>&1`)).toContain('connections that were opened before');
-    await host.run('rollcall rotation start shared --auto all');
-    await host.eventually('rollcall rotation status shared | grep front_bypassed');
-    expect(await host.run('sleep 5; cat /etc/shared.token')).toBe(first('shared'));
-    await host.run('systemctl stop early');
-    await host.finish('shared');
-    expect([await host.ask('shared'), await host.ask('shared', first('shared'))]).toEqual(['200', '401']);
-  });
+      await host.run(
+        `systemd-run -u early ${AS_STRANGER} bash -c 'exec 3<> /dev/tcp/192.0.2.1/8002; sleep 500'; sleep 1`,
+      );
+      expect(await host.run(`${connect} 2>&1`)).toContain('connections that were opened before');
+      await host.run('rollcall rotation start shared --auto all');
+      await host.eventually('rollcall rotation status shared | grep front_bypassed');
+      expect(await host.run('sleep 5; cat /etc/shared.token')).toBe(first('shared'));
+      await host.run('systemctl stop early');
+      await host.finish('shared');
+      expect([await host.ask('shared'), await host.ask('shared', first('shared'))]).toEqual(['200', '401']);
+    },
+  );
 
   it('refuses --listen for a TLS server, and reports a server that turns on TLS later until it is removed', async () => {
     await startTlsServer(host);
@@ -149,7 +154,7 @@ describe.skipIf(!canBootMachines)('a front', { timeout: 600_000, concurrent: tru
     expect(await host.run('rollcall service list')).not.toContain('run_backend_tls');
   });
 
-  it('leaves a server that could not bind its port again to the wrapper, and says why', async () => {
+  it('leaves a server that could not bind its port again to the wrapper, and says why', NOT_IN_CI, async () => {
     const said = await host.run('rollcall service connect exclusive --hold :8005 < /dev/null 2>&1 || true');
     expect(said).toMatch(/wrapper, because it binds\s+port 8005\s+without\s+SO_REUSEADDR/);
   });

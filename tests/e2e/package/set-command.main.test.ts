@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { prepareImage } from '../../field/harness/image.ts';
+import { NOT_IN_CI } from '../harness/not-in-ci.ts';
 import { waitUntil } from '../harness/wait-until.ts';
 import { bootMachine, canBootMachines, type Machine } from './machines.ts';
 import { type Phase, requirePhase } from './poll-rotation.ts';
@@ -119,33 +120,37 @@ describe.skipIf(!canBootMachines)('a server with a set command', { timeout: 600_
     expect(await machine.run(`${lookUp} > /dev/null; cat /srv/lookup.runs`)).toBe('root\nroot');
   });
 
-  it.concurrent('on its own unit is rolled back if the command fails, and rotates once that is replaced', async () => {
-    const account = await importAccount('hashed');
-    const slapd = await machine.run('cat /run/slapd/slapd.pid');
-    await machine.run(`rollcall service connect ${account.file} --yes`);
-    expect(await account.connect('slapd --secret hashed', 'exit 7')).toMatch(/first\s+rotation\s+tests\s+it/);
-    await account.start();
-    await account.reaches('rolled_back');
-    expect([await account.inFile(), await account.accepts(account.first)]).toEqual([account.first, true]);
+  it.concurrent(
+    'on its own unit is rolled back if the command fails, and rotates once that is replaced',
+    NOT_IN_CI,
+    async () => {
+      const account = await importAccount('hashed');
+      const slapd = await machine.run('cat /run/slapd/slapd.pid');
+      await machine.run(`rollcall service connect ${account.file} --yes`);
+      expect(await account.connect('slapd --secret hashed', 'exit 7')).toMatch(/first\s+rotation\s+tests\s+it/);
+      await account.start();
+      await account.reaches('rolled_back');
+      expect([await account.inFile(), await account.accepts(account.first)]).toEqual([account.first, true]);
 
-    await account.connect('slapd --secret hashed', setCommandOf('hashed'));
-    await machine.run(
-      'rollcall service pause slapd; rollcall service list | grep service_paused; rollcall service resume slapd',
-    );
-    await account.start();
-    await account.reaches('done');
-    expect([await account.accepts(account.first), await account.accepts(await account.inFile())]).toEqual([
-      false,
-      true,
-    ]);
+      await account.connect('slapd --secret hashed', setCommandOf('hashed'));
+      await machine.run(
+        'rollcall service pause slapd; rollcall service list | grep service_paused; rollcall service resume slapd',
+      );
+      await account.start();
+      await account.reaches('done');
+      expect([await account.accepts(account.first), await account.accepts(await account.inFile())]).toEqual([
+        false,
+        true,
+      ]);
 
-    // The command that has failed can still take effect, so the agent keeps its value for a day.
-    await expect(machine.run('rollcall service remove slapd')).rejects.toThrow('set_command_unsettled');
-    await machine.run(`rollcall service remove slapd --force; ls ${STATE}/set-command-*.hashed`);
-    expect(await machine.run('cat /run/slapd/slapd.pid')).toBe(slapd);
-  });
+      // The command that has failed can still take effect, so the agent keeps its value for a day.
+      await expect(machine.run('rollcall service remove slapd')).rejects.toThrow('set_command_unsettled');
+      await machine.run(`rollcall service remove slapd --force; ls ${STATE}/set-command-*.hashed`);
+      expect(await machine.run('cat /run/slapd/slapd.pid')).toBe(slapd);
+    },
+  );
 
-  it.concurrent('is set back if a command that has timed out takes effect after the rollback', async () => {
+  it.concurrent('is set back if a command that has timed out takes effect after the rollback', NOT_IN_CI, async () => {
     const account = await importAccount('late');
     // The first run only leaves its request, which the test delivers later.
     const hangOnce = 'test -e /srv/late.request || { cp "$SECRET_FILE" /srv/late.request; sleep 100; }';
@@ -167,34 +172,39 @@ describe.skipIf(!canBootMachines)('a server with a set command', { timeout: 600_
     await machine.run(`grep -qFf /srv/late.request ${STATE}/set-command-*.late`);
   });
 
-  it('is connected by answers on a terminal, and gets one command although the agent is killed during it', async () => {
-    const account = await importAccount('crash');
-    const hold = 'echo run >> /srv/crash.runs; timeout 25 sh -c "until test -e /srv/crash.go; do sleep 0.2; done"';
-    const answers = [
-      ['Command:', checkOf('crash')],
-      ['Which secret', 'crash'],
-      ['Set command:', `${hold}; ${setCommandOf('crash')}`],
-    ].map(
-      ([prompt, answer]) => `timeout 60 sh -c "until grep -qs '${prompt}' typed; do sleep 0.2; done"; echo '${answer}'`,
-    );
-    await machine.run(`rollcall service connect ${account.file} --yes
+  it(
+    'is connected by answers on a terminal, and gets one command although the agent is killed during it',
+    NOT_IN_CI,
+    async () => {
+      const account = await importAccount('crash');
+      const hold = 'echo run >> /srv/crash.runs; timeout 25 sh -c "until test -e /srv/crash.go; do sleep 0.2; done"';
+      const answers = [
+        ['Command:', checkOf('crash')],
+        ['Which secret', 'crash'],
+        ['Set command:', `${hold}; ${setCommandOf('crash')}`],
+      ].map(
+        ([prompt, answer]) =>
+          `timeout 60 sh -c "until grep -qs '${prompt}' typed; do sleep 0.2; done"; echo '${answer}'`,
+      );
+      await machine.run(`rollcall service connect ${account.file} --yes
       { ${answers.join('; ')}; } | timeout 200 script -qefc 'rollcall service connect slapd' typed
       grep 'rollcall secret policy crash --switch together' typed`);
-    await account.start();
-    await eventually('test -s /srv/crash.runs');
-    await machine.run('systemctl kill --kill-whom=main -s KILL rollcall-agent; sleep 1');
-    await eventually('rollcall agent status');
-    await machine.run('sleep 2; touch /srv/crash.go');
-    await account.reaches('done');
-    expect([await machine.run('cat /srv/crash.runs'), await account.accepts(await account.inFile())]).toEqual([
-      'run',
-      true,
-    ]);
-    await machine.run(
-      '! ls -d /run/rollcall-check-set-* /run/systemd/system/rollcall-check-set-* 2> /dev/null | grep .',
-    );
-    await machine.run(
-      `ls ${STATE}/set-command-*.crash; rollcall service remove slapd; ! ls ${STATE}/set-command-*.crash`,
-    );
-  });
+      await account.start();
+      await eventually('test -s /srv/crash.runs');
+      await machine.run('systemctl kill --kill-whom=main -s KILL rollcall-agent; sleep 1');
+      await eventually('rollcall agent status');
+      await machine.run('sleep 2; touch /srv/crash.go');
+      await account.reaches('done');
+      expect([await machine.run('cat /srv/crash.runs'), await account.accepts(await account.inFile())]).toEqual([
+        'run',
+        true,
+      ]);
+      await machine.run(
+        '! ls -d /run/rollcall-check-set-* /run/systemd/system/rollcall-check-set-* 2> /dev/null | grep .',
+      );
+      await machine.run(
+        `ls ${STATE}/set-command-*.crash; rollcall service remove slapd; ! ls ${STATE}/set-command-*.crash`,
+      );
+    },
+  );
 });

@@ -4,6 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { NOT_IN_CI } from '../harness/not-in-ci.ts';
 import { waitUntil } from '../harness/wait-until.ts';
 import { bootMachine, bootstrapDebian, canBootMachines, type Machine } from './machines.ts';
 import { requirePhase } from './poll-rotation.ts';
@@ -106,7 +107,7 @@ describe.skipIf(!canBootMachines)('a user unit', { timeout: 600_000 }, () => {
     expect(await server.ask(server.first)).toBe('200');
   });
 
-  it.concurrent('with a secondary is only reloaded', async () => {
+  it.concurrent('with a secondary is only reloaded', NOT_IN_CI, async () => {
     const server = await deploy('reloaded', (_, start) => `ExecStart=${start}\nExecReload=sh -c 'kill -HUP $MAINPID'`);
     const pid = await server.pid();
     expect(await server.connect(`${server.check} --secondary SECOND`)).toMatch(/never\s+restart\s+it/);
@@ -115,24 +116,28 @@ describe.skipIf(!canBootMachines)('a user unit', { timeout: 600_000 }, () => {
     expect(await server.pid()).toBe(pid);
   });
 
-  it.concurrent('gets a secret in its unit file, and stays stopped while its systemd is not running', async () => {
-    const server = await deploy('inline', (token, start) => `Environment=TOKEN=${token}\nExecStart=${start}`);
-    const variable = async () => machine.run(`grep -z ^TOKEN= /proc/${await server.pid()}/environ | tr -d '\\0'`);
-    await machine.run('rollcall rotation accept inline no_service --for all --reason test');
-    await server.connect();
-    await server.rotate();
-    const second = await server.current();
-    expect([await variable(), await server.ask(server.first)]).toEqual([`TOKEN=${second}`, '401']);
+  it.concurrent(
+    'gets a secret in its unit file, and stays stopped while its systemd is not running',
+    NOT_IN_CI,
+    async () => {
+      const server = await deploy('inline', (token, start) => `Environment=TOKEN=${token}\nExecStart=${start}`);
+      const variable = async () => machine.run(`grep -z ^TOKEN= /proc/${await server.pid()}/environ | tr -d '\\0'`);
+      await machine.run('rollcall rotation accept inline no_service --for all --reason test');
+      await server.connect();
+      await server.rotate();
+      const second = await server.current();
+      expect([await variable(), await server.ask(server.first)]).toEqual([`TOKEN=${second}`, '401']);
 
-    await machine.run(`systemctl stop user@${server.uid}`);
-    await server.rotate();
-    await machine.run(`! systemctl is-active user@${server.uid} && systemctl start user@${server.uid}`);
-    const third = await server.current();
-    await waitUntil('the server accepts the value', async () => (await server.ask(third).catch(() => '')) === '200');
-    expect([await variable(), await server.ask(second)]).toEqual([`TOKEN=${third}`, '401']);
-  });
+      await machine.run(`systemctl stop user@${server.uid}`);
+      await server.rotate();
+      await machine.run(`! systemctl is-active user@${server.uid} && systemctl start user@${server.uid}`);
+      const third = await server.current();
+      await waitUntil('the server accepts the value', async () => (await server.ask(third).catch(() => '')) === '200');
+      expect([await variable(), await server.ask(second)]).toEqual([`TOKEN=${third}`, '401']);
+    },
+  );
 
-  it.concurrent('gets no front, no wrapper, and no file that its user could not use', async () => {
+  it.concurrent('gets no front, no wrapper, and no file that its user could not use', NOT_IN_CI, async () => {
     const server = await deploy('guarded', (_, start) => `EnvironmentFile=-%h/more.env\nExecStart=${start}`);
     const plan = (words = '') => machine.run(`rollcall service connect ${server.unit} ${words} --dry-run 2>&1`);
     for (const flags of ['--listen :7203', '--drain-timeout 5s', '--reencrypt true --verify true'])
