@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { it, type TestContext } from 'vitest';
-import { releasedMembers, releasedSample } from '../../field/released/members.ts';
+import { releasedMembers } from '../../field/released/members.ts';
 import { root } from '../harness/child.ts';
 import { hasCommit, releases } from '../harness/previous-release.ts';
 import { runTool } from '../harness/tool.ts';
@@ -11,9 +11,6 @@ import { canBootMachines } from './machines.ts';
 import { linkReleaseFiles } from './release-files.ts';
 
 const MEMBER_LIMIT_MS = 1_200_000;
-
-/** The members that CI runs. Each member takes minutes to install and boot, so only the full sweep runs all of them. */
-export const SAMPLE: readonly string[] = ['django', ...releasedSample];
 
 /** Declares a test for each of the named members. Unless `concurrent` is set, they run one after another. */
 export function testMembers(names: readonly string[], { concurrent }: { readonly concurrent: boolean }): void {

@@ -1,18 +1,18 @@
 /**
- * Runs the members of the field suite that are not in CI's sample. Without the full sweep, it runs only `stock`. No other
- * test may run beside this file, because on a busy machine, a held request can exceed its caller's timeout.
+ * Runs the members of the field suite that are not in CI's sample. Without the full sweep, it runs only `django` and
+ * `stock`. No other test may run beside this file, because on a busy machine, a held request can exceed its caller's timeout.
  */
 import { vi } from 'vitest';
 import { members, unaidedMembers } from '../../field/members.ts';
-import { releasedMembers } from '../../field/released/members.ts';
+import { releasedMembers, releasedSample } from '../../field/released/members.ts';
 import { sweepsAll } from '../harness/sweep.ts';
-import { SAMPLE, testMembers } from './field-tests.ts';
+import { testMembers } from './field-tests.ts';
 
 // Most members need about a fifth of a core, so three of them run together.
 vi.setConfig({ maxConcurrency: 3 });
 
 const allNames = [...members.keys(), ...unaidedMembers.keys(), ...releasedMembers.keys()];
-const names = sweepsAll ? allNames.filter((name) => !SAMPLE.includes(name)) : ['stock'];
+const names = sweepsAll ? allNames.filter((name) => !releasedSample.includes(name)) : ['django', 'stock'];
 const canShareMachine = names.filter((name) => !needsIdleMachine(name));
 
 testMembers(canShareMachine, { concurrent: true });

@@ -1,4 +1,5 @@
-/** Runs the sample of the field suite. `field.alone.test.ts` runs the other members. */
-import { SAMPLE, testMembers } from './field-tests.ts';
+/** Runs a sample of the released recipes. `field.alone.test.ts` runs the other members of the field suite. */
+import { releasedSample } from '../../field/released/members.ts';
+import { testMembers } from './field-tests.ts';
 
-testMembers(SAMPLE, { concurrent: true });
+testMembers(releasedSample, { concurrent: true });

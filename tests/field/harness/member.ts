@@ -8,7 +8,7 @@ export interface Member {
   readonly packages: readonly string[];
   /** Of conda-forge, for a program that Debian lacks. Their commands are in `/usr/local/bin`. */
   readonly condaPackages?: readonly string[];
-  /** A short run does without `condaPackages`, which saves CI their installation. */
+  /** A short run does without `condaPackages`, which saves their installation. */
   readonly isShortWithoutConda?: boolean;
   /** Folders of each host that must not be on an overlay, as for Docker's own. */
   readonly plainFolders?: readonly string[];
