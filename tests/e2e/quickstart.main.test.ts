@@ -95,11 +95,14 @@ it('rotates the token of daemons in Python and Perl, and finds the forgotten job
     for (const part of parts) expect(printed).toContain(part);
   };
   await vi.waitFor(expectStatusOfReadme, { timeout: 60_000, interval: 1_000 });
+  // A nightly job runs twice in the real quiet window. If it missed this short one, the status would call it unverified.
+  const stopCron = repeat(() => run(runOldJob), 1_000);
   await run(step('rotation advance'), 3);
 
   await run(`${step('service connect /').replace('/etc', `${dir}/web-3.home`)} --state web-3 --yes`);
   await expect.poll(() => readFileSync(cronFile, 'utf8'), { timeout: 60_000 }).not.toContain(OLD_TOKEN);
   expect(await run(`sh ${cronFile}`)).toBe('');
+  await stopCron();
   expect(await run(`ROLLCALL_STATE=web-3 ${step('run --secret node-token -- ')}`)).toBe('');
   await run(step('secret scan node-token'));
   const patiently = { ...whileUnproven, withinMs: 60_000, everyMs: 3_000 };
@@ -182,26 +185,33 @@ async function startDaemon(machine: string, command: string): Promise<void> {
 function startTraffic() {
   const refusals: string[] = [];
   let accepted = 0;
+  const stopCalls = repeat(async () => {
+    for (const [machine, { outer }] of ports) {
+      const token = readFileSync(join(shell.dir, `${machine}.d/tokens/${serviceOn(machine)}/send`), 'utf8');
+      const status = await call(outer, token, '/relay', `${machine}-user/1`).catch(String);
+      if (status === 200) accepted += 1;
+      else refusals.push(`${machine}: ${status}`);
+    }
+  }, 50);
+  return { stop: () => stopCalls().then(() => ({ accepted, refusals })) };
+}
+
+/** Repeats `act` until the test finishes. Returns a function that stops it earlier, and rejects if `act` has failed. */
+function repeat(act: () => Promise<unknown>, pauseMs: number): () => Promise<void> {
   let isStopping = false;
   const loop = async () => {
     while (!isStopping) {
-      for (const [machine, { outer }] of ports) {
-        const token = readFileSync(join(shell.dir, `${machine}.d/tokens/${serviceOn(machine)}/send`), 'utf8');
-        const status = await call(outer, token, '/relay', `${machine}-user/1`).catch(String);
-        if (status === 200) accepted += 1;
-        else refusals.push(`${machine}: ${status}`);
-      }
-      await sleep(50);
+      await act();
+      await sleep(pauseMs);
     }
   };
   const ended = loop();
-  const stop = async () => {
+  const stop = () => {
     isStopping = true;
-    await ended;
-    return { accepted, refusals };
+    return ended;
   };
-  onTestFinished(async () => void (await stop()));
-  return { stop };
+  onTestFinished(stop);
+  return stop;
 }
 
 function call(port: number | undefined, token: string, path = '/nodes', userAgent = 'check/1'): Promise<number> {
