@@ -47,7 +47,7 @@ const alone = 'tests/e2e/**/*.alone.test.ts';
 const timed = 'tests/e2e/**/*.timed.test.ts';
 /** These share one build of the release. The cluster needs a whole core, so only one file runs beside it. */
 const packaged = 'tests/e2e/{kubernetes,package}/**/*.test.ts';
-/** These boot emulated machines, each of which needs a whole core. */
+/** These boot emulated machines, each of which needs two whole cores. */
 const vm = 'tests/e2e/vm/**/*.test.ts';
 
 const processes = {

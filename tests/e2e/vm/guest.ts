@@ -14,6 +14,11 @@ const EMULATORS = {
   amd64: { command: ['qemu-system-x86_64', '-machine', 'q35', '-cpu', 'Nehalem'], console: 'ttyS0' },
   arm64: { command: ['qemu-system-aarch64', '-machine', 'virt', '-cpu', 'cortex-a72'], console: 'ttyAMA0' },
 } as const;
+/**
+ * Under emulation, the agent and the fronts keep one processor busy. The search for copies has a low priority, and would
+ * take minutes without a second processor.
+ */
+const PROCESSORS = 2;
 const PROGRAMS = ['qemu-system-x86_64', 'qemu-system-aarch64', 'qemu-img', 'mmdebstrap', 'depmod', 'cpio', 'ssh'];
 
 export const canBootGuests: boolean =
@@ -52,7 +57,8 @@ export class Guest {
     const log = join(this.#directory, 'console');
     const emulator = this.#network.start([
       ...command,
-      ...['-accel', 'tcg', '-m', '2048', '-nodefaults', '-no-reboot', '-display', 'none', '-serial', `file:${log}`],
+      ...['-accel', 'tcg,thread=multi', '-smp', String(PROCESSORS), '-m', '2048'],
+      ...['-nodefaults', '-no-reboot', '-display', 'none', '-serial', `file:${log}`],
       ...['-kernel', this.#image.kernel, '-initrd', this.#image.initrd],
       ...['-append', `console=${device} quiet panic=-1 mitigations=off${hasSelinux ? ' security=selinux' : ''}`],
       ...['-drive', `file=${join(this.#directory, 'disk')},format=qcow2,if=virtio`],
